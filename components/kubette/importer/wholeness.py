@@ -21,6 +21,7 @@ _CHANGES = {
     Defect.CHANGED_MEANWHILE: _FULL_DUMP,
     Defect.FOREIGN_OBJECTS: "A copy cannot have them.",
     Defect.UNVERIFIED_DATABASE: "Make a snapshot with `etcdctl snapshot save`.",
+    Defect.MISSING_LOG: "Keep the file `-wal` beside it, or save it with `sqlite3 state.db '.backup FILE'`.",
     Defect.FAILED_BACKUP: "`velero backup logs` shows the errors. Correct them, and make a new backup.",
     Defect.FILTERED_BACKUP: "Make a backup without filters.",
     Defect.UNKNOWN_OUTCOME: "Add the backup's velero-backup.json with --from, or `velero backup get NAME -o json`.",

@@ -4,7 +4,9 @@ import base64
 import hashlib
 import io
 import json
+import sqlite3
 import tarfile
+import tempfile
 import zipfile
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -22,6 +24,12 @@ from kubette.importer.reading.errors import InputError
 
 Object = dict[str, Any]
 CREATED = "2024-05-06T07:08:09Z"
+_KINE_SCHEMA = """
+    PRAGMA journal_mode = WAL;
+    PRAGMA synchronous = OFF;
+    CREATE TABLE kine (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT, deleted INTEGER, value BLOB);
+    CREATE INDEX kine_name_id_index ON kine (name, id);
+"""
 
 
 def real(api_version: str, kind: str, name: str, namespace: str = "", **fields: Any) -> Object:
@@ -122,3 +130,20 @@ def refusal(directory: Path, *files: bytes) -> str:
 
 def names(contents: Contents) -> list[str]:
     return sorted(entry.name for entry in contents.entries.values())
+
+
+def kine(writes: Iterable[tuple[str, Object | bytes | None]]) -> dict[str, bytes]:
+    """Return the files of a running kine after these writes. The second half is only in the write-ahead log."""
+    writes = list(writes)
+    with tempfile.TemporaryDirectory() as directory:
+        connection = sqlite3.connect(Path(directory, "state.db"), isolation_level=None)
+        connection.executescript(_KINE_SCHEMA)
+        for number, (key, value) in enumerate(writes):
+            if number == len(writes) // 2:
+                connection.execute("PRAGMA wal_checkpoint(RESTART)")  # The old frames stay at the end of the log.
+            encoded = protobuf_encoding.encode(value) if isinstance(value, dict) else value
+            row = (key, value is None, encoded)
+            connection.execute("INSERT INTO kine (name, deleted, value) VALUES (?, ?, ?)", row)
+        files = {path.name: path.read_bytes() for path in sorted(Path(directory).iterdir())}
+        connection.close()
+    return files

@@ -269,7 +269,7 @@ def test_kubectls_warnings_are_skipped_and_its_errors_are_not(tmp_path: Path, du
         contents = read(tmp_path, content)
         assert (names(contents), contents.flaws, contents.notes) == (["a", "b"], [], [])
     (flaw,) = read(tmp_path, MESSAGES + b"Error from server (Forbidden): no\n" + dump).flaws
-    assert (flaw.defect, "as line 4 of" in flaw.cause) == (Defect.PARTIAL_DUMP, True)
+    assert (flaw.defect, "line 4 is an error" in flaw.cause) == (Defect.PARTIAL_DUMP, True)
 
 
 def test_a_missing_file_is_named(tmp_path: Path) -> None:

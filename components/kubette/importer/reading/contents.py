@@ -53,6 +53,7 @@ class Defect(StrEnum):
     CHANGED_MEANWHILE = "changed-meanwhile"
     FOREIGN_OBJECTS = "foreign-objects"
     UNVERIFIED_DATABASE = "unverified-database"
+    MISSING_LOG = "missing-log"
     FAILED_BACKUP = "failed-backup"
     FILTERED_BACKUP = "filtered-backup"
     UNKNOWN_OUTCOME = "unknown-outcome"

@@ -10,7 +10,6 @@ import orjson
 
 from kubette.api.kinds import KINDS
 from kubette.importer.reading import cluster_info, documents, json_text, kubectl_output, limits, yaml_text
-from kubette.importer.reading.contents import Defect, Flaw
 from kubette.importer.reading.documents import Count, Document, TextError
 from kubette.importer.reading.errors import unreadable
 from kubette.importer.reading.raw import Dumped
@@ -36,16 +35,15 @@ class Dump:
     has_kubeconfig: bool = False
     list_kinds: set[str] = field(default_factory=set)  # Even an empty list shows that the file is a dump.
     listed: list[str] = field(default_factory=list)  # the resources that the guide's command says it has listed
-    is_paged: bool = False  # A list has only its first page.
+    omission: str = ""  # what in the file shows that it is partial
     other_documents: int = 0
-    flaws: list[Flaw] = field(default_factory=list)
 
     @property
     def is_from_server(self) -> bool:
         """Return whether an API server has said this. Every object that it has ever accepted has a uid."""
         if self.objects:
             return any(one.uid for one in self.objects)
-        return bool(self.list_kinds or self.listed)
+        return bool(self.list_kinds or self.listed or self.omission)
 
 
 def has_data_suffix(name: str) -> bool:
@@ -79,12 +77,8 @@ def read(file: File, budget: limits.Budget) -> Dump:
         return Dump()
     if failed_line and must_parse and not dump.objects:
         raise unreadable(file.name, f"line {failed_line}: it has an error of kubectl in place of objects")
-    if failed_line:
-        cause = f"kubectl could not list everything, as line {failed_line} of {file.name} says."
-        dump.flaws.append(Flaw(Defect.PARTIAL_DUMP, file.name, cause, hides_objects=True))
-    if dump.is_paged:
-        cause = f"{file.name} has only the first page of a list."
-        dump.flaws.append(Flaw(Defect.PARTIAL_DUMP, file.name, cause, hides_objects=True))
+    if failed_line and must_parse:  # Otherwise the file is a log.
+        dump.omission = f"line {failed_line} is an error of kubectl"
     return dump
 
 
@@ -129,7 +123,7 @@ def _add_list(dump: Dump, head: Dumped, items: list[Dumped]) -> None:
     dump.list_kinds.add(head.kind)
     metadata = orjson.loads(head.value).get("metadata")
     if isinstance(metadata, dict) and metadata.get("continue"):
-        dump.is_paged = True
+        dump.omission = "a list has only its first page"
     kind = head.kind.removesuffix("List")
     for item in items:
         if item.kind.endswith("List") and not item.name:  # orjson's limit on nesting ends this recursion.
@@ -153,8 +147,11 @@ def _add(dump: Dump, one: Dumped) -> None:
         dump.other_documents += 1
     elif (one.api_version, one.kind) == ("v1", "Config") or {"clusters", "users"} <= fields.keys():
         dump.has_kubeconfig = True
-    elif fields.keys() == {"listed"}:
-        dump.listed += str(fields["listed"]).split(",")
+    elif fields.keys() == {"listed", "exitCode"}:
+        if fields["exitCode"] == 0:
+            dump.listed += str(fields["listed"]).split(",")
+        else:
+            dump.omission = "kubectl has failed while it listed the objects"
     elif one.kind.endswith("List") and one.api_version:
         dump.list_kinds.add(one.kind)  # Some encoders leave out empty items.
     elif not one.kind and _API_VERSION.fullmatch(one.api_version) and "name" not in fields:  # Chart.yaml has a name.

@@ -5,10 +5,11 @@ database it is only configuration. So text files are first collected, and sorted
 """
 
 import os
+from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from kubette.importer.reading import cluster_info, dumps, limits, node_files, unpacking, velero
+from kubette.importer.reading import cluster_info, dumps, limits, microk8s, node_files, unpacking, velero
 from kubette.importer.reading.contents import Defect, Flaw
 from kubette.importer.reading.dumps import Dump
 from kubette.importer.reading.errors import InputError, LimitError, unreadable
@@ -78,6 +79,8 @@ class _Gatherer:
         self._name = unpacking.shown_name(path)
         self._gathered = Gathered(path)
         self._texts: list[Text] = []
+        self._sqlite_files: list[File] = []
+        self._parts: dict[str, bytes] = {}  # by name
         self._archives: dict[str, velero.Archive] = {}
         self._unopened: dict[str, InputError] = {}  # These two have the members that cannot be read, by name.
         self._unparsed: dict[str, InputError] = {}
@@ -90,12 +93,16 @@ class _Gatherer:
         for file in unpacking.files(gathered.path, self._budget):
             if not node_files.is_ignored(self._within(file.name)):
                 self._add(file)
+        self._add_sqlite_databases()
+        self._add_microk8s_backups()
         for database in gathered.databases:
             self._account_for(database)
         gathered.archives = list(self._archives.values())
         problems = self._unopened
         if gathered.databases or gathered.archives:
-            gathered.configuration = self._texts
+            for text in self._texts:
+                is_dump = text.dump.list_kinds and any(one.uid for one in text.dump.objects)  # That is a second moment.
+                (gathered.dumps if is_dump else gathered.configuration).append(text)
         else:
             self._sort_texts()
             problems |= self._unparsed
@@ -124,6 +131,10 @@ class _Gatherer:
                 from kubette.importer.reading import snapshots
 
                 self._gathered.databases.append(snapshots.read(file.name, file.content))
+            case Form.SQLITE:
+                self._sqlite_files.append(file)
+            case Form.PART:
+                self._parts[file.name] = file.content
             case Form.TEXT:
                 self._add_text(file)
             case Form.SPECIAL:
@@ -139,6 +150,33 @@ class _Gatherer:
                 self._note_unparsed(file, unreadable(file.name, "it is damaged: it is not text"))
             case _:
                 self._unrelated.append(file.name)
+
+    def _add_sqlite_databases(self) -> None:
+        while self._sqlite_files:
+            from kubette.importer.reading import kine
+
+            file = self._sqlite_files.pop(0)
+            log, index = (self._parts.pop(file.name + suffix, None) for suffix in unpacking.SQLITE_COMPANIONS)
+            if database := kine.read(file.name, file.content, log, index):
+                self._gathered.databases.append(database)
+            elif file.is_member:
+                self._unrelated.append(file.name)
+            else:
+                raise unreadable(file.name, "it is an SQLite database, but has no table of kine")
+
+    def _add_microk8s_backups(self) -> None:
+        directories: dict[str, dict[str, bytes]] = defaultdict(dict)
+        for name, content in self._parts.items():
+            directory, _, base = name.rpartition("/")
+            if microk8s.MEMBER.fullmatch(name):
+                directories[directory][base] = content
+            else:
+                self._unparsed[name] = unreadable(name, "the SQLite database that it belongs to is missing or damaged")
+        for directory, files in directories.items():
+            if database := microk8s.read(directory, files):
+                self._gathered.databases.append(database)
+            else:
+                self._unrelated += [f"{directory}/{base}" for base in files]
 
     def _add_special(self, file: File) -> None:
         if dumps.has_data_suffix(file.name):

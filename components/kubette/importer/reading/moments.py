@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from kubette.api.kinds import KINDS
 from kubette.importer.reading import velero
-from kubette.importer.reading.contents import ConfigurationFile, Flaw
+from kubette.importer.reading.contents import ConfigurationFile, Defect, Flaw
 from kubette.importer.reading.errors import two_moments
 from kubette.importer.reading.gathering import Gathered, Text
 from kubette.importer.reading.raw import Dumped, Raw
@@ -92,7 +92,9 @@ def _add_texts(moment: Moment, source: int, texts: Sequence[Text]) -> None:
         moment.objects += [Found(source, text.name, one) for one in text.dump.objects]
         moment.listed.update(text.dump.listed)
         moment.listed.update(_RESOURCE_OF_LIST[kind] for kind in text.dump.list_kinds if kind in _RESOURCE_OF_LIST)
-        moment.flaws += text.dump.flaws
+        if text.dump.omission:
+            cause = f"{text.name} is only a part of the cluster: {text.dump.omission}."
+            moment.flaws.append(Flaw(Defect.PARTIAL_DUMP, text.name, cause, hides_objects=True))
 
 
 def _add_configuration(moment: Moment, source: int, texts: Sequence[Text]) -> None:

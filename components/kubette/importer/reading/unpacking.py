@@ -16,11 +16,12 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import IO, Any
 
-from kubette.importer.reading import limits
+from kubette.importer.reading import limits, microk8s
 from kubette.importer.reading.errors import InputError, LimitError, too_large, unreadable
 from kubette.stdx import system_errors
 
 STANDARD_INPUT = "-"
+SQLITE_COMPANIONS = ("-wal", "-shm")  # the suffixes of a database's write-ahead log, and of the log's index
 _CHUNK_BYTES = 1 << 20
 _ZSTD_CHUNK_BYTES = 2048  # zstandard cannot limit its output, and this much may unpack to 64 MiB.
 _TAR_BLOCK_BYTES = 512
@@ -41,7 +42,9 @@ class Form(Enum):
     ZSTD = auto()
     TAR = auto()
     ZIP = auto()
-    DATABASE = auto()
+    DATABASE = auto()  # etcd's
+    SQLITE = auto()
+    PART = auto()  # a part of a database, which only its name shows
     TEXT = auto()
     RECODED = auto()  # a binary file that a shell has saved as text
     BINARY = auto()
@@ -51,6 +54,7 @@ class Form(Enum):
 
 _COMPRESSIONS = (Form.GZIP, Form.BZIP2, Form.XZ, Form.ZSTD)
 _SIGNATURES = (
+    (Form.SQLITE, rb"SQLite format 3\x00"),
     (Form.GZIP, rb"\x1f\x8b"),
     (Form.BZIP2, rb"BZh[1-9](1AY&SY|\x17rE8P)"),
     (Form.XZ, rb"\xfd7zXZ\x00"),
@@ -62,7 +66,7 @@ _SIGNATURES = (
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """A file that is neither compressed nor an archive. Only a database and a text have content."""
+    """A file that is neither compressed nor an archive. Only databases, their parts and texts have content."""
 
     name: str  # An archive appears in it like a directory.
     form: Form
@@ -86,6 +90,12 @@ def files(path: str, budget: limits.Budget) -> Iterator[File]:
             if file.isatty():
                 raise unreadable(name, "it is a terminal")
             yield from _unpacked(name, _input_chunks(name, file), budget, 0, is_member=False)
+    # Whoever names an SQLite database means its log too, as SQLite itself takes it.
+    for suffix in SQLITE_COMPANIONS:
+        companion = os.path.realpath(path) + suffix
+        if path != STANDARD_INPUT and os.path.isfile(companion):
+            with _system_errors(companion), open(companion, "rb") as file:
+                yield from _unpacked(name + suffix, _input_chunks(companion, file), budget, 0)
 
 
 def form_of(head: bytes) -> Form:
@@ -177,7 +187,8 @@ def _unpacked(
         head += chunk
         if len(head) >= _CHUNK_BYTES:
             break
-    form = form_of(head)
+    is_part = is_member and (name.endswith(SQLITE_COMPANIONS) or microk8s.MEMBER.fullmatch(name))
+    form = Form.PART if is_part else form_of(head)
     if form in (Form.BINARY, Form.RECODED):
         if depth:  # The checksum of a compression comes last, and damage may be why the content looks binary.
             _discard(name, chunks, budget)
@@ -185,7 +196,7 @@ def _unpacked(
         yield File(name, form, is_member)
         return
     content = _joined(name, itertools.chain([head], chunks), budget)
-    if form in (Form.DATABASE, Form.TEXT):
+    if form in (Form.DATABASE, Form.SQLITE, Form.PART, Form.TEXT):
         budget.add_file(name, len(content))
         yield File(name, form, is_member, content)
         return
