@@ -207,9 +207,12 @@ def measure(quick: bool, big: bool) -> None:
             "the default cluster": _start_s(programs, rounds),
             "an etcd snapshot": _start_s(programs, rounds, f"--from={snapshot}"),
         }
+        generated_cluster.write_sqlite(Path(folder, "state.db"), nodes)
+        starts["kine's SQLite"] = _start_s(programs, rounds, f"--from={folder}/state.db")
         for suffix in ("json", "yaml"):
             generated_cluster.write_dump(Path(folder, f"dump.{suffix}"), nodes)
-            starts[f"a dump in {suffix.upper()}"] = _start_s(programs, rounds, f"--from={folder}/dump.{suffix}")
+            flags = (f"--from={folder}/dump.{suffix}", "--accept-incomplete")  # It has only what the workloads need.
+            starts[f"a dump in {suffix.upper()}"] = _start_s(programs, rounds, *flags)
         rows = [[title, table.shown(s, "s"), f"{s / starts['the default cluster']:.2f}"] for title, s in starts.items()]
         table.show([["", "kubette up", "÷ the default cluster"], *rows])
         for count in (nodes, 5 * nodes) if big else (nodes,):

@@ -3,7 +3,9 @@
 The nodes are in three zones, and each has 25 pods. Each Deployment has ten of them, a Service and a budget.
 """
 
+import contextlib
 import hashlib
+import sqlite3
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
@@ -27,6 +29,8 @@ _DEPLOYMENTS_PER_NAMESPACE = 10
 _CREATED = "2026-01-01T00:00:00Z"
 _READY = "2026-01-01T00:00:02Z"
 _HASH = "5794b949db"
+_KINE_COLUMNS = "created, deleted, create_revision, prev_revision, lease, value, old_value"
+_KINE_INDEXES = ("name", "name, id", "id, deleted", "prev_revision", "name, prev_revision", "id, name, prev_revision")
 _TOKEN_MOUNT = {"mountPath": "/var/run/secrets/kubernetes.io/serviceaccount", "readOnly": True}
 
 
@@ -42,18 +46,30 @@ def objects(nodes: int) -> Iterator[Object]:
         yield from _workload(namespace, number, nodes)
 
 
-def write_snapshot(path: Path, nodes: int) -> None:
-    """Write an etcd snapshot with values in Protobuf, as upstream's API server stores them."""
-    release = releases.parse(RELEASE)
-    table = kinds.KindTable(release.minor)
-    contents = Contents(release, lambda _: None)
+def _stored(nodes: int) -> Iterator[tuple[str, bytes]]:
+    """Yield the keys with their values in Protobuf, as upstream's API server stores them."""
+    table = kinds.KindTable(releases.parse(RELEASE).minor)
     for obj in objects(nodes):
         group, _, version = obj["apiVersion"].rpartition("/")
         kind = table.by_kind(group, version, obj["kind"])
         assert kind is not None, obj["kind"]
-        parts = (kind.storage_prefix, obj["metadata"].get("namespace"), obj["metadata"]["name"])
-        contents.entries["/".join(filter(None, parts)).encode()] = Entry("", "", "", protobuf_encoding.encode(obj))
+        key = kind.storage_key(obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
+        yield key, protobuf_encoding.encode(obj)
+
+
+def write_snapshot(path: Path, nodes: int) -> None:
+    contents = Contents(releases.parse(RELEASE), lambda _: None)
+    contents.entries = {key.encode(): Entry("", "", "", value) for key, value in _stored(nodes)}
     database.write(path, contents)
+
+
+def write_sqlite(path: Path, nodes: int) -> None:
+    """Write a database with kine's table, and as many indexes as kine has."""
+    with contextlib.closing(sqlite3.connect(path)) as connection, connection:
+        connection.execute(f"CREATE TABLE kine (id INTEGER PRIMARY KEY, name TEXT, {_KINE_COLUMNS})")
+        for number, columns in enumerate(_KINE_INDEXES):
+            connection.execute(f"CREATE INDEX index{number} ON kine ({columns})")
+        connection.executemany("INSERT INTO kine VALUES (NULL, ?, 1, 0, 0, 0, 0, ?, NULL)", _stored(nodes))
 
 
 def write_dump(path: Path, nodes: int) -> None:
