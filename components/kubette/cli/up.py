@@ -13,8 +13,8 @@ from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
-from kubette.machines import confinement, spec
-from kubette.stdx.terminal import print_out
+from kubette.machines import confinement, layout, spec
+from kubette.stdx.terminal import print_err, print_out
 
 
 def _help(setting: str) -> str:
@@ -32,6 +32,7 @@ def _choice(setting: str) -> str:
     return option.custom(str(FIELDS[setting].default), parse, _help(setting), "string")
 
 
+_INCOMPLETE = 2  # the exit code for a copy that runs, but is not whole
 _DEFAULT = ClusterConfig()
 _ATTRIBUTE_OF_FLAG = {"from": "from_"}
 _SETTING_OF_FLAG = {"mount": "mounts", "port": "ports"}
@@ -63,6 +64,7 @@ class ShapeOptions(BaseOptions):
     listen_address: str = option.string(_DEFAULT.listen_address, _help("listen_address"))
     disable_default_cni: bool = option.boolean(False, _help("disable_default_cni"))
     from_: list[str] = option.array(_help("from_") + " May be repeated.")
+    accept_incomplete: bool = option.boolean(False, _help("accept_incomplete"))
 
     def given_settings(self) -> dict[str, Any]:
         """Return the settings whose flags were given."""
@@ -100,12 +102,28 @@ def run(options: Options) -> int:
     unmet.check_still_true(lifecycle.locate(settings["name"]), options.given_settings())
     before = kubeconfig_file.current_context(dict(os.environ))
     progress = Progress()
+    # An incomplete copy starts and takes kubectl's context all the same. A script that ignores the exit code would
+    # otherwise go on in the original.
+    lenient = settings | {"accept_incomplete": True}
     with config_file.naming_look_alikes(options.config):
-        cluster = lifecycle.up(settings, progress, retain=options.retain, kubeconfig=announcement.users_kubeconfig())
+        cluster = lifecycle.up(lenient, progress, retain=options.retain, kubeconfig=announcement.users_kubeconfig())
     cluster_dir = lifecycle.locate(settings["name"])
     announcement.describe(cluster_dir, cluster, progress, before)
     if not cluster.by_hand:
         from kubette.tools.doctor import last_healthy  # It loads the API client, which `--help` does not need.
 
         last_healthy.remember(cluster_dir, cluster)
+    if settings.get("from_") and not settings.get("accept_incomplete"):
+        return _judge_copy(cluster_dir, cluster)
     return 0
+
+
+def _judge_copy(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
+    """Return the exit code for a copy. It is the same when the command is repeated, and only starts the copy."""
+    from kubette.cluster.provision import importing
+
+    rules = importing.shortcomings(cluster_dir, cluster)
+    if not rules:
+        return 0
+    print_err(f"error: the copy runs, but it is not whole ({', '.join(rules)}); --accept-incomplete accepts that")
+    return _INCOMPLETE

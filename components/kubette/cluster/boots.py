@@ -220,6 +220,7 @@ class Import(Create):
     """The creation of a cluster from the files of another one. `release` is empty unless the user has chosen one."""
 
     release: str = ""
+    accepts_incomplete: bool = False
 
     def steps(self) -> Steps:
         return {"import": self._import, **super().steps()}
@@ -234,7 +235,9 @@ class Import(Create):
 
     def _import(self) -> None:
         assert self.launch is not None, self.done
-        cluster, report = importing.checked(self.cluster_dir, self.launch.cluster, self.release, self.progress)
+        cluster, report = importing.checked(
+            self.cluster_dir, self.launch.cluster, self.release, self.accepts_incomplete, self.progress
+        )
         copy_bring_up.write_machine(self.cluster_dir, cluster, report)
         self.launch = dataclasses.replace(self.launch, cluster=dataclasses.replace(cluster, initialized=True))
 

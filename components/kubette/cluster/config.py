@@ -137,9 +137,12 @@ class ClusterConfig:
     )
     from_: Sequence[str] = setting(
         (),
-        "Make the cluster a harmless copy of another one, from its etcd snapshot, its encryption configuration, or a "
-        "file, directory or archive of its objects.",
+        "Make the cluster a harmless copy of another one, from a backup of its database, its encryption configuration, "
+        "or a file, directory or archive of its objects.",
         is_fixed=True,
+    )
+    accept_incomplete: bool = setting(
+        False, "Accept a copy that is not whole, such as one from a dump without Secrets. Otherwise that is an error."
     )
 
     def __post_init__(self) -> None:
@@ -238,6 +241,7 @@ class Settings(TypedDict, total=False):
     containerd_patches: Sequence[str]
     disable_default_cni: bool
     from_: Sequence[str]
+    accept_incomplete: bool
 
 
 def _normalized(given: dict[str, Any]) -> dict[str, Any]:

@@ -14,6 +14,7 @@ FIXED: dict[str, object] = {"control_planes": 1, "workers": 0, "style": "systemd
 _FREE = (
     "name",
     "from_",
+    "accept_incomplete",
     "kubernetes_version",
     "api_port",
     "machine_network",

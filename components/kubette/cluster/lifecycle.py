@@ -99,8 +99,9 @@ def check(config: ClusterConfig, progress: Progress) -> None:
 
     cluster = _planned(config)
     if cluster.is_copy:
+        release = _release_of_copy(cluster, config)
         with tempfile.TemporaryDirectory(prefix="kubette-check-") as scratch:
-            importing.checked(layout.Layout(Path(scratch)), cluster, _release_of_copy(cluster, config), progress)
+            importing.checked(layout.Layout(Path(scratch)), cluster, release, config.accept_incomplete, progress)
         return
     if config.upstream:
         cluster = choice.foresee(config).applied_to(cluster)
@@ -148,7 +149,15 @@ def _import(
     with _prepared(cluster_dir, cluster, config.api_port, kubeconfig) as api_socket:
         progress.say(f'Creating cluster "{cluster.name}" as a copy ...')
         launch = boots.Launch(cluster, api_socket)
-        boot = boots.Import(cluster_dir, progress, launch, kubeconfig, retain=retain, release=release)
+        boot = boots.Import(
+            cluster_dir,
+            progress,
+            launch,
+            kubeconfig,
+            retain=retain,
+            release=release,
+            accepts_incomplete=config.accept_incomplete,
+        )
         with contextlib.closing(boot):
             current.run(boot)
     return cluster_dir.load()

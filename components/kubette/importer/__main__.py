@@ -31,13 +31,16 @@ def run(request: protocol.Request) -> protocol.Report:
     made_up = list(gaps.made_up(survey))
     for obj in made_up:
         contents.add(obj)
-    warnings = [f"{one.cause} {one.change}" for one in wholeness.shortcomings(survey, found)]
+    shortcomings = wholeness.shortcomings(survey, found)
+    warnings = [f"{one.cause} {one.change}" for one in shortcomings]
     for guess in guesses.found(survey, found, warnings, now):
         contents.add(guesses.event(guess, now))
     root = Path(request["root"])
     record_file = root / record.PATH.lstrip("/")
     record_file.parent.mkdir(parents=True, exist_ok=True)
     files.write_atomic(record_file, json.dumps(known), 0o600)
+    rules = list(dict.fromkeys(one.rule for one in shortcomings))
+    files.write_atomic(root / protocol.SHORTCOMINGS_PATH.lstrip("/"), json.dumps(rules), 0o600)
     snapshot = record_file.with_name("original.db")
     database.write(snapshot, contents)
     report: protocol.Report = {

@@ -23,6 +23,7 @@ _PARSERS: dict[str, Callable[[str], object]] = {
     "hollow_nodes": int,
     "offline": parse_bool,
     "host_login": parse_bool,
+    "accept_incomplete": parse_bool,
     "host_ports": spec.parse_host_ports,
 }
 

@@ -89,7 +89,8 @@ def replay(kubette: Path, directory: Path) -> Replay:
 
         try:
             source = str(directory / record.source)
-            observing.run([str(kubette), "up", "--name", name, "--api-port", "0", "--from", source], env=env)
+            flags = ["--name", name, "--api-port", "0", "--from", source, "--accept-incomplete"]
+            observing.run([str(kubette), "up", *flags], env=env)
             log = Path(scratch, "drain.log")
             outcome, doubts = observing.run_action(kubectl, record.action, record.faults, lose_zone, log)
             found = caveats.merged(caveat_log.Reader(home / name / "logs/caveats.jsonl").take())

@@ -157,7 +157,7 @@ def wait_budget_counted(cluster: Cluster) -> None:
 def started(new_cluster: Callable[..., Cluster]) -> Iterator[tuple[Cluster, list[dict]]]:
     """The shared copy, with its pods and nodes after its first and its second start."""
     cluster = new_cluster("prod")
-    cluster.up(f"--from={troubled_original().write(cluster.directory / 'dump.json')}")
+    cluster.up(f"--from={troubled_original().write(cluster.directory / 'dump.json')}", "--accept-incomplete")
     wait_budget_counted(cluster)
     seen = [pods_and_nodes(cluster)]
     cluster("down")
@@ -384,7 +384,7 @@ def test_nothing_is_collected_from_a_dump_without_budgets_and_owners(new_cluster
     cluster = new_cluster("partial")
     original.write(cluster.directory / "dump.json")
     config = cluster.directory / "cluster.yaml"
-    config.write_text("apiVersion: kubette.io/v1alpha1\nkind: Cluster\nfrom: dump.json\n")
+    config.write_text("apiVersion: kubette.io/v1alpha1\nkind: Cluster\nfrom: dump.json\nacceptIncomplete: true\n")
     said = cluster.up(f"--config={config}")
     assert "warning: The input has no PodDisruptionBudgets." in said
     assert "warning: The input lacks the owners of some objects (1 ReplicaSet)." in said
@@ -397,8 +397,10 @@ def test_nothing_is_collected_from_a_dump_without_budgets_and_owners(new_cluster
     assert "no PodDisruptionBudgets" in " ".join(one["message"] for one in listed(cluster, "/api/v1/events"))
 
     drained = cluster.kubectl.run("drain", "drained")
-    assert drained.returncode == 0, drained.stderr
-    assert "made from files without PodDisruptionBudgets" in drained.stderr
+    assert drained.returncode == 1
+    assert "does not know the original's PodDisruptionBudgets" in drained.stderr
+    assert facts(listed(cluster, PODS)) == facts(original.of("Pod"))
+    cluster.kubectl("drain", "drained", "--disable-eviction")
     eventually(lambda: [is_ready(pod) for pod in pods(cluster, "web")], lambda ready: ready == [True] * 3)
     cluster.remove()
 
@@ -450,13 +452,23 @@ def test_a_backup_is_copied_with_its_secrets(new_cluster: Callable[..., Cluster]
     assert fingerprints(snapshot, keys) == before
 
 
-def test_secrets_that_cannot_be_decrypted_are_named_as_missing(new_cluster: Callable[..., Cluster], backup) -> None:
+def test_undecrypted_secrets_fail_the_check_of_a_backup(new_cluster: Callable[..., Cluster], backup) -> None:
     cluster = new_cluster("keyless")
-    said = cluster.up(f"--from={backup[0]}")
+    command = ("up", "--api-port=0", f"--from={backup[0]}")
+    first = cluster.run(*command)
+    said = first.stdout + first.stderr
+    assert first.returncode == 2
+    assert "error: the copy runs, but it is not whole (undecrypted)" in first.stderr
+    assert cluster.kubectl("config", "current-context").strip() == "kubette-copy-keyless"
     assert re.search(r"warning: 1 Secret cannot be decrypted \(.+\), and is missing: default/payments\.", said)
     assert listed(cluster, "/api/v1/secrets") == []
     events = listed(cluster, "/api/v1/events?fieldSelector=reason%3DInputIncomplete")
     assert any("default/payments" in one["message"] for one in events)
+
+    # A job that tries again must not pass by merely starting the copy.
+    cluster.stop()
+    assert cluster.run(*command).returncode == 2
+    assert cluster.run(*command, "--accept-incomplete").returncode == 0
     cluster.remove()
 
 

@@ -117,7 +117,7 @@ def copy(world: World) -> Iterator[Cluster]:
         resolv_conf.write_text(f"nameserver {ROUTER}\n")
         cluster = Cluster("prod", folder, (*outside.on_host(resolv_conf), "env", "-u", "KUBETTE_OFFLINE"))
         try:
-            cluster.up(f"--from={dangerous_original().write(folder / 'dump.json')}")
+            cluster.up(f"--from={dangerous_original().write(folder / 'dump.json')}", "--accept-incomplete")
             yield cluster
         finally:
             cluster.remove()

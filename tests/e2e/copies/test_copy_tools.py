@@ -69,7 +69,7 @@ def copy(new_cluster: Callable[..., Cluster], tmp_path_factory: pytest.TempPathF
     file = tmp_path_factory.mktemp("input") / "dump.json"
     file.write_text(dump())
     made = new_cluster("copy-tools")
-    made.up(f"--from={file}")
+    made.up(f"--from={file}", "--accept-incomplete")
     yield made
     made.remove()
 

@@ -143,18 +143,23 @@ import pathlib, kubette, pytest
 
 @pytest.mark.parametrize("node", ["a1", "a2"])
 def test_each_test_gets_the_whole_copy(kubette_cluster, kubectl, node):
-    kubette_cluster(from_="dump.json")
+    kubette_cluster(from_="dump.json", accept_incomplete=True)
     assert kubectl("get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}").split() == ["a1", "a2"]
     kubectl("drain", node, "--timeout=50s")
 
 def test_a_changed_input_is_read_again(kubette_cluster, kubectl):
     dump = pathlib.Path("dump.json")
     dump.write_text(dump.read_text().replace('"a2"', '"b22"'))
-    assert kubette_cluster(from_="dump.json").get("node", "b22")
+    assert kubette_cluster(from_="dump.json", accept_incomplete=True).get("node", "b22")
 
 def test_the_library():
-    with kubette.Cluster.create(from_=[pathlib.Path("dump.json")]) as cluster:
+    with kubette.Cluster.create(from_=[pathlib.Path("dump.json")], accept_incomplete=True) as cluster:
         assert cluster.get("node", "a1")
+
+def test_an_incomplete_copy_must_be_accepted(kubette_cluster):
+    for make in (kubette.Cluster.create, kubette_cluster):
+        with pytest.raises(kubette.ClusterError, match="The input has no Secrets"):
+            make(from_="dump.json")
 """
 
 
@@ -334,7 +339,8 @@ def test_the_fixtures_and_the_library_make_copies(tmp_path: Path, home: Path) ->
     original.node("a1")
     original.node("a2")
     original.deployment("web", ["a1", "a2"])
+    original.budget("web", maxUnavailable=2)
     original.write(tmp_path / "dump.json")
     (tmp_path / "test_copies.py").write_text(COPIES)
     printed = run_pytest(tmp_path, home)
-    assert "4 passed" in printed, printed
+    assert "5 passed" in printed, printed

@@ -185,7 +185,8 @@ def test_a_copy_quotes_its_dump_as_text(new_cluster, tmp_path):
     original.pod("owned", "a", owner)
     copy = new_cluster("odd-copy")
     try:
-        check(copy.up(f"--from={original.write(tmp_path / odd('dump'))}"), "dump", "node", "owner", "scheduler", "kind")
+        started = copy.up(f"--from={original.write(tmp_path / odd('dump'))}", "--accept-incomplete")
+        check(started, "dump", "node", "owner", "scheduler", "kind")
         check(said(copy, "status"), "dump")
         check(subprocess.check_output([copy.program, "list"], env=copy.environment).decode(), "dump")
         for words in (["doctor"], ["why", "pod/scheduled"], ["trace", "pod/owned"]):

@@ -55,7 +55,7 @@ _UP = "up --workers=0 --api-port={port}"
 _REGISTRY = (f"load --tag={registry.ADDON.image} {{registry}}", "addon enable registry --port={other_port}")
 EXAMPLES = {
     "create": Example(_UP, ("down --purge",)),
-    "import": Example("up --from={dump} --api-port={port}", ("down --purge",)),
+    "import": Example("up --from={dump} --accept-incomplete --api-port={port}", ("down --purge",)),
     "start": Example("up", is_stopped=True),
     "fork": Example("fork copy", subject="copy", is_stopped=True),
     "copy": Example("fork copy"),

@@ -2,6 +2,8 @@
 
 from typing import TypedDict
 
+SHORTCOMINGS_PATH = "/var/lib/kubette/shortcomings.json"  # on the copy's machine. It lists their rules.
+
 
 class Request(TypedDict):
     caller: int  # its PID
@@ -16,6 +18,6 @@ class Request(TypedDict):
 class Report(TypedDict):
     release: str
     account: list[str]
-    warnings: list[str]
+    warnings: list[str]  # the reasons why the copy is not whole
     flags: dict[str, dict[str, str]]  # by component
     schedulers: list[str]  # The scheduler needs a profile for each of these names.

@@ -16,17 +16,20 @@ from kubette.cluster.provision import component_checks
 from kubette.machines import layout, spec
 from kubette.machines.supervision import warm
 from kubette.stdx import ip_family
-from kubette.stdx.printable import multiline
+from kubette.stdx.printable import multiline, printable
 
 _DATA_DIR = "/var/lib/etcd"
 
 
 def checked(
-    cluster_dir: layout.Layout, cluster: spec.Cluster, release: str, progress: Progress
+    cluster_dir: layout.Layout, cluster: spec.Cluster, release: str, accepts_incomplete: bool, progress: Progress
 ) -> tuple[spec.Cluster, protocol.Report]:
     """Import the inputs, and check the settings against their release. Return the cluster with that release."""
     with progress.phase("Reading the inputs"):
         report = run(cluster_dir, cluster, release)
+    if report["warnings"] and not accepts_incomplete:
+        heading = "cannot make a whole copy; --accept-incomplete, or the setting of that name, accepts what it lacks:"
+        raise CommandError(printable(heading, *(f"  {warning}" for warning in report["warnings"])))
     for line in report["account"]:
         progress.say(f"   {line}")
     for warning in report["warnings"]:
@@ -61,6 +64,16 @@ def run(cluster_dir: layout.Layout, cluster: spec.Cluster, release: str) -> prot
         raise failure("read the inputs", process.returncode, errors)
     report: protocol.Report = json.loads(output)
     return report
+
+
+def shortcomings(cluster_dir: layout.Layout, cluster: spec.Cluster) -> list[str]:
+    """Return the names of the reasons why a copy was not whole when it was made."""
+    path = cluster_dir.machine_root(cluster.control_planes[0].name) / protocol.SHORTCOMINGS_PATH.lstrip("/")
+    try:
+        rules: list[str] = json.loads(path.read_bytes())
+    except FileNotFoundError:  # An earlier kubette has made the copy.
+        return ["unchecked"]
+    return rules
 
 
 def failure(action: str, code: int, output: bytes) -> CommandError:

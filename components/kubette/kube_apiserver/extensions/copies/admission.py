@@ -1,15 +1,13 @@
 """The admission plugin of a copy. It runs first, so that Kubernetes' own plugins see the whole pod."""
 
 from kubette.api.copies import additions, record
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin, forbidden
 
-_NO_BUDGETS = (
-    "this copy was made from files without PodDisruptionBudgets, so the original may refuse what is evicted here"
-)
+_NO_BUDGETS = "this copy does not know the original's PodDisruptionBudgets, which might refuse the eviction"
 
 
 class LikeOriginal(Plugin):
-    """Gives a new pod what its siblings have, and warns of an eviction that no budget could have refused."""
+    """Gives a new pod what its siblings have, and refuses evictions if the budgets are unknown."""
 
     name = "LikeOriginal"
 
@@ -22,7 +20,7 @@ class LikeOriginal(Plugin):
     async def admit(self, attrs: AdmissionAttributes) -> None:
         if attrs.subresource:
             if record.BUDGETS in self._original["lacks"]:
-                attrs.warn(_NO_BUDGETS)
+                raise forbidden(attrs, _NO_BUDGETS)  # After a budget's 429, kubectl would try again forever.
             return
         assert attrs.object is not None
         if model := record.model_of(self._original, attrs.object, attrs.namespace):
