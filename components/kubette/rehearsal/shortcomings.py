@@ -51,4 +51,6 @@ def _of_restore(one: Shortcoming, contents: Contents) -> Severity:
         details = [each.detail for each in contents.left_out if each.cause is Cause.UNDECRYPTED]
         is_wrong_key = has_keys and not all(detail.startswith(KMS_KEY) for detail in details)
         return Severity.FAILS if is_wrong_key else Severity.UNDECIDED
-    return Severity.UNDECIDED if one.rule in ("unverified-database", "unknown-outcome") else Severity.FAILS
+    return (
+        Severity.UNDECIDED if one.rule in ("unverified-database", "unknown-outcome", "missing-log") else Severity.FAILS
+    )

@@ -7,7 +7,7 @@ from kubette.client import resources
 from kubette.importer import operated
 from kubette.kubelet.hollow.adopted import behaviour
 from kubette.rehearsal.findings import Finding, Severity
-from kubette.rehearsal.night import causes, kubectl_drain, outcome
+from kubette.rehearsal.night import causes, chance, kubectl_drain, outcome
 from kubette.rehearsal.night.kubectl_drain import Eviction
 from kubette.rehearsal.night.stage import Played, Stage
 from kubette.rehearsal.report import Wave
@@ -17,7 +17,7 @@ from kubette.stdx.tasks import Scope
 SILENCE_S = 10**8  # No node is lost, so none needs to send heartbeats.
 
 
-async def play(stage: Stage, nodes: Sequence[str]) -> Played:
+async def play(stage: Stage, nodes: Sequence[str], is_last: bool) -> Played:
     """Play one wave. If it hangs, give it up as an operator would, so that the night can go on."""
     witness = stage.witness
     witness.begin_wave()
@@ -28,13 +28,19 @@ async def play(stage: Stage, nodes: Sequence[str]) -> Played:
     await witness.wait_until(witness.is_whole)
     held = [finding for one in evictions if not one.has_succeeded for finding in _why_held(stage, one)]
     short = outcome.shortages(witness.tally, witness.refusals)
+    delayed = stage.by_workload(one.pod for one in evictions if one.was_refused)
+    lucky = [] if held else list(chance.of_room(witness.tally, short, delayed))
     await _cordon(stage, open_nodes, False)
     await witness.wait_until(witness.is_whole)
     dips = outcome.dips(witness.tally, short, witness.preempted, is_drain=True)
     findings = [*held, *outcome.findings(dips, short, is_drain=True), *outcome.of_jobs(witness.failed_jobs)]
+    moved = stage.by_workload(one.pod for one in evictions)
+    if not is_last:
+        unprotected = [(name, pod) for name, pod in moved.items() if not _is_protected(stage, pod)]
+        lucky += chance.of_placement(witness.tally, unprotected)
     holders = sorted({one.subject for one in held})
     wave = Wave(", ".join(nodes), list(nodes), not held, round(witness.busy_s), dips, held=holders)
-    return Played(wave, findings, stage.by_workload(one.pod for one in evictions))
+    return Played(wave, [*findings, *lucky], moved)
 
 
 async def _cordon(stage: Stage, nodes: Sequence[str], is_cordoned: bool) -> None:
@@ -60,7 +66,7 @@ def _why_held(stage: Stage, eviction: Eviction) -> Iterator[Finding]:
     witness = stage.witness
     pod = eviction.pod
     workload = witness.tally.workload_of(pod)
-    budgets = [one for one in witness.budgets.store.by_index("namespace", meta.namespace(pod)) if _covers(one, pod)]
+    budgets = _budgets_of(stage, pod)
     if eviction.error is None:
         yield _why_terminating(stage, pod, workload)
     elif len(budgets) > 1:
@@ -77,8 +83,14 @@ def _why_held(stage: Stage, eviction: Eviction) -> Iterator[Finding]:
         yield Finding(Severity.FAILS, "hangs", workload, text, "Repair or exempt what refuses the eviction.")
 
 
-def _covers(budget: k8s.PodDisruptionBudget, pod: k8s.Pod) -> bool:
-    return selectors.from_label_selector(get_in(budget, "spec", "selector")).matches(meta.labels(pod))
+def _budgets_of(stage: Stage, pod: k8s.Pod) -> list[k8s.PodDisruptionBudget]:
+    nearby = stage.witness.budgets.store.by_index("namespace", meta.namespace(pod))
+    labels = meta.labels(pod)
+    return [one for one in nearby if selectors.from_label_selector(get_in(one, "spec", "selector")).matches(labels)]
+
+
+def _is_protected(stage: Stage, pod: k8s.Pod) -> bool:
+    return any(get_in(one, "status", "desiredHealthy") for one in _budgets_of(stage, pod))
 
 
 def _doubt_of_budget(stage: Stage, budget: k8s.PodDisruptionBudget, trouble: causes.Cause | None) -> str:

@@ -29,6 +29,7 @@ class Eviction:
     def __init__(self, client: Client, witness: Witness, pod: k8s.Pod) -> None:
         self.pod = pod
         self.error: ApiError | None = None
+        self.was_refused = False
         self.is_over = False
         self._client = client
         self._witness = witness
@@ -53,6 +54,7 @@ class Eviction:
                 return True
             if self.error.code != 429 and not is_namespace_terminating(self.error):
                 return False
+            self.was_refused = True
             await asyncio.sleep(_RETRY_S)
             await change.wait()  # Until then, the response would be the same.
 

@@ -28,7 +28,7 @@ def rehearse_drain(survey: Survey, gaps: Gaps, names: Sequence[str], at_once: in
     played = []
     for number, wave in enumerate(waves, 1):
         tell(f"wave {number} of {len(waves)}")
-        played.append(stage.simulation.play(drain.play(stage, wave)))
+        played.append(stage.simulation.play(drain.play(stage, wave, is_last=number == len(waves))))
     subject = f"Draining {nodes[0] if len(nodes) == 1 else counted(len(nodes), 'node')}"
     facts = [f"Each wave was cordoned, drained with {kubectl_drain.FLAGS}, and uncordoned."]
     return _report(stage, subject, facts, played, is_drain=True)
