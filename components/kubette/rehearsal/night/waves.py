@@ -69,7 +69,7 @@ def _checked(survey: Survey, names: Sequence[str]) -> list[str]:
         raise InputError("cannot rehearse this: the input has no nodes")
     nodes = list(dict.fromkeys(re.sub(r"^(no|nodes?)/", "", name) for name in names))
     if unknown := [name for name in nodes if name not in known]:
-        raise InputError(f'cannot find node "{unknown[0]}": the input has {caveats.abridged(known)}')
+        raise InputError(f'cannot find node "{unknown[0]}": the input has {caveats.abridged(sorted(known))}')
     return nodes
 
 

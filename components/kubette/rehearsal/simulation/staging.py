@@ -18,7 +18,7 @@ _CONTROLLERS = (
     *("daemonset", "deployment", "job", "replicaset", "replicationcontroller", "statefulset"),
     *("disruption", "endpointslice", "namespace", "node-lifecycle", "taint-eviction"),
     *("persistentvolume-attach-detach", "persistentvolume-binder", "persistentvolumeclaim-protection"),
-    *("ephemeral-volume", "resourceclaim"),
+    *("ephemeral-volume", "resourceclaim", "serviceaccount"),
 )
 _START_S_MIN = 1.0  # No real pod is ready before kubectl has sent all its evictions.
 
