@@ -18,6 +18,11 @@ inputs:
   install_only:
     description: If true, no cluster is started. GitHub's own runners are still prepared for the clusters of later steps.
     default: "false"
+  rehearse:
+    description: >-
+      The arguments of `kubette rehearse`, such as `drain --from today.db`, which are split like `args`.
+      With them, no cluster is started, and the step fails unless the maintenance would work.
+    default: ""
 runs:
   using: composite
   steps:
@@ -30,3 +35,4 @@ runs:
         INPUT_ARGS: ${{ inputs.args }}
         INPUT_KIND: ${{ inputs.kind }}
         INPUT_INSTALL_ONLY: ${{ inputs.install_only }}
+        INPUT_REHEARSE: ${{ inputs.rehearse }}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the kubette that this file came with, and starts a cluster. action.yml describes the inputs.
+# Installs the kubette that this file came with, and starts a cluster or rehearses. action.yml describes the inputs.
 set -euo pipefail
 
 checkout=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd -P)
@@ -43,10 +43,25 @@ move_job_into_cgroup() {
   done
 }
 
+# The report has the names of other people's objects, so the runner must not take any of its lines for a command.
+rehearse() {
+  local words report token code=0
+  read -r -a words <<<"${INPUT_REHEARSE//$'\n'/ }"
+  report=$(kubette rehearse "${words[@]}") || code=$?
+  token=kubette-$RANDOM$RANDOM$RANDOM
+  printf '%s\n' "::stop-commands::$token" "$report" "::$token::"
+  printf '    %s\n' "${report//$'\n'/$'\n    '}" >>"$GITHUB_STEP_SUMMARY"
+  return "$code"
+}
+
 check_boolean kind "$INPUT_KIND"
 check_boolean install_only "$INPUT_INSTALL_ONLY"
 if [ "$INPUT_INSTALL_ONLY" = true ] && [ -n "$INPUT_CLUSTER_NAME$INPUT_CONFIG$INPUT_ARGS" ]; then
   echo "::warning::cluster_name, config and args have no effect with install_only."
+fi
+if [ -n "$INPUT_REHEARSE" ] && [ "$INPUT_CLUSTER_NAME$INPUT_CONFIG$INPUT_ARGS$INPUT_KIND$INPUT_INSTALL_ONLY" != falsefalse ]; then
+  echo "::error::The input rehearse cannot be combined with another."
+  exit 1
 fi
 
 venv=$("$checkout/scripts/install")
@@ -56,6 +71,10 @@ ln -s "$venv/bin/kubette" "$venv/bin/kubectl" "$programs"
 echo "$programs" >>"$GITHUB_PATH"
 export PATH=$programs:$PATH
 kubette version
+if [ -n "$INPUT_REHEARSE" ]; then
+  rehearse
+  exit
+fi
 
 start=(kubette up)
 if [ "$INPUT_KIND" = true ]; then

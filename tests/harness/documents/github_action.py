@@ -39,6 +39,7 @@ def run(
         **environment,
         "GITHUB_ACTION_PATH": str(checkout / ACTION),
         "GITHUB_PATH": str(directory / "added-paths"),
+        "GITHUB_STEP_SUMMARY": str(directory / "summary.md"),
         "RUNNER_ENVIRONMENT": runner,
         "RUNNER_TEMP": str(directory),
     }
