@@ -2,7 +2,6 @@
 
 import json
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -12,7 +11,6 @@ from playwright.sync_api import expect
 import kubette
 from harness.clusters.cluster import Cluster
 from harness.documents import page as pages
-from harness.documents.documentation import blocks
 from harness.processes.eventually import eventually
 from harness.samples.originals import Original, container
 
@@ -119,12 +117,6 @@ def test_the_page_follows_a_drain_until_a_budget_holds_it(copy: Cluster) -> None
         expect(pages.region(page, "Details")).to_contain_text("A drain may evict none of its healthy pods now")
         pages.judge_looks(page, "drain")
     copy("rollback", "undrained")
-
-
-def test_the_script_of_the_guide_tries_every_node(copy: Cluster) -> None:
-    (script,) = (text for language, text in blocks("docs/copy.md") if language == "python")
-    command = [sys.executable, "-c", script.replace('"prod"', repr(copy.name))]
-    assert subprocess.check_output(command, env=copy.environment, text=True) == "node/a drains\nnode/b drains\n"
 
 
 @pytest.mark.parametrize("line", ["machine kill a", "ssh a", "logs a"])

@@ -53,7 +53,7 @@ AREAS = {
         unit/checkpoints/* unit/library/* unit/test_caveats unit/testing/* e2e/lifecycle/test_fork
     """,
     "copies": """
-        unit/api/test_copy_* unit/cluster/test_copy_* unit/importer/* unit/kubelet/test_adopted
+        unit/api/test_copy_* unit/cluster/test_copy_* unit/importer/* unit/kubelet/test_adopted unit/rehearsal/*
     """,
     "explorer": """
         unit/explorer/* unit/tools/chaos/* e2e/faults/test_client_faults e2e/main/test_finding
