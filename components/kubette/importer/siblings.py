@@ -82,7 +82,7 @@ def model(owner: Object | None, pods: Sequence[k8s.Pod], chosen: Sibling | None)
         made["additions"] = additions.found_in(template, _admitted_alike(current), _may_have_changed(owner))
     if chosen:
         is_of_template = any(pod is chosen.pod for pod in current)
-        planned = _new_spec(template, made["additions"]) if is_of_template else {}
+        planned = _new_spec(template, made["additions"]) if template and is_of_template else {}
         made["conduct"] = _signed(chosen.conduct, chosen.pod["spec"], planned)
     made["startsIn"] = _starts_in_s(pods)
     made["doubts"] = _doubts(made, pods, chosen, is_untried=bool(template) and not current)
