@@ -1,4 +1,4 @@
-"""Pure: words what was read and guessed, for `kubette up` to print."""
+"""Words what was read and guessed, for `kubette up` to print."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence

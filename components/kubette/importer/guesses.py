@@ -1,4 +1,4 @@
-"""Pure: the caveats that hold for a copy from its first moment. The hollow nodes record the others when they arise."""
+"""The caveats that hold for a copy from its first moment. The hollow nodes record the others when they arise."""
 
 import hashlib
 from collections.abc import Iterator, Sequence

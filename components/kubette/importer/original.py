@@ -1,4 +1,4 @@
-"""Pure: builds the record of the original (`api/copies/record.py`) from its objects."""
+"""Builds the record of the original (`api/copies/record.py`) from its objects."""
 
 from collections.abc import Sequence
 from typing import cast

@@ -1,4 +1,4 @@
-"""Pure: the flags of a copy's control plane that follow from its objects.
+"""The flags of a copy's control plane that follow from its objects.
 
 Only a few of the original's own flags are taken, and only in a plain form, because they come from a file and go into
 a unit.

@@ -1,4 +1,4 @@
-"""Pure: takes over the original's feature gates and admission settings, and names those that a copy cannot have.
+"""Takes over the original's feature gates and admission settings, and names those that a copy cannot have.
 
 The settings come from a file that anybody may have written. So only known names go into a flag, and nothing is taken
 that would make the API server dial somebody, or refuse to start.

@@ -1,4 +1,4 @@
-"""Pure: chooses the objects and the controllers of a simulation. What cannot affect a pod would only cost time."""
+"""Chooses the objects and the controllers of a simulation. What cannot affect a pod would only cost time."""
 
 from collections.abc import Iterator
 
