@@ -23,7 +23,7 @@ _CHANGES = {
     Defect.UNVERIFIED_DATABASE: "Make a snapshot with `etcdctl snapshot save`.",
     Defect.MISSING_LOG: "Keep the file `-wal` beside it, or save it with `sqlite3 state.db '.backup FILE'`.",
     Defect.FAILED_BACKUP: "`velero backup logs` shows the errors. Correct them, and make a new backup.",
-    Defect.FILTERED_BACKUP: "Make a backup without filters.",
+    Defect.FILTERED_BACKUP: "Make a backup with --include-cluster-resources, and without filters.",
     Defect.UNKNOWN_OUTCOME: "Add the backup's velero-backup.json with --from, or `velero backup get NAME -o json`.",
     Defect.DAMAGED_BACKUP: "Get the backup again, or make a new one.",
 }

@@ -19,6 +19,7 @@ from kubette.importer.survey import Survey
 Members = Mapping[str, bytes]
 
 BUDGETS = "poddisruptionbudgets.policy"
+SNAPSHOT_CONTENTS = "volumesnapshotcontents.snapshot.storage.k8s.io"
 OBJECTS = {  # by resource, with the part of their key in etcd
     "namespaces": ("namespaces", real("v1", "Namespace", "shop")),
     "nodes": ("minions", node("n")),
@@ -175,6 +176,8 @@ def test_an_unreadable_file_may_have_had_budgets(tmp_path: Path) -> None:
         (velero({"includedNamespaces": ["shop"]}), ["filtered-backup"]),
         (velero({"labelSelector": {"matchLabels": {"a": "b"}}}), ["filtered-backup", "no-budgets"]),
         (velero({"includedNamespaces": ["*"], "excludedResources": ["volumesnapshots.snapshot.storage.k8s.io"]}), []),
+        (velero({"excludedClusterScopedResources": [SNAPSHOT_CONTENTS]}), ["filtered-backup"]),
+        (velero({"excludedClusterScopedResources": [SNAPSHOT_CONTENTS], "includedClusterScopedResources": ["*"]}), []),
         (velero(progress={"itemsBackedUp": 99}), ["damaged-backup", "no-budgets"]),
         ({**velero(), "velero-backup.json": b"{}"}, ["unknown-outcome"]),
     ],

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from kubette.api.copies import record
 from kubette.api.kinds import KINDS
 from kubette.importer.reading import velero
 from kubette.importer.reading.contents import ConfigurationFile, Defect, Flaw
@@ -17,6 +18,7 @@ from kubette.importer.reading.gathering import Gathered, Text
 from kubette.importer.reading.raw import Dumped, Raw
 
 _RESOURCE_OF_LIST = {kind.list_kind: kind.group_resource for kind in KINDS}
+_MAY_BE_EMPTY = (record.BUDGETS, "secrets", "pods", "nodes")  # A cluster can truly have none of these.
 
 
 class Found(NamedTuple):
@@ -84,7 +86,7 @@ def _add_archive(moment: Moment, source: int, archive: velero.Archive, inputs: S
     flaws = list(velero.flaws(archive, moment.backups))
     moment.flaws += flaws
     if not flaws:
-        moment.listed.update(_RESOURCE_OF_LIST.values())
+        moment.listed.update(_MAY_BE_EMPTY)
 
 
 def _add_texts(moment: Moment, source: int, texts: Sequence[Text]) -> None:

@@ -76,7 +76,7 @@ def flaws(archive: Archive, backups: Sequence[Dumped]) -> Iterator[Flaw]:
     backup = orjson.loads(backups[0].value)
     spec = _part(backup, "spec")
     if filters := list(_filters(spec)):
-        cause = f"Velero was told to save only a part of the cluster ({', '.join(filters)})."
+        cause = f"Velero has saved only a part of the cluster ({', '.join(filters)})."
         yield Flaw(Defect.FILTERED_BACKUP, name, cause, hides_objects=any(one in filters for one in _SELECTORS))
     if flaw := _of_status(archive, _part(backup, "status")):
         yield flaw
@@ -96,8 +96,11 @@ def _filters(spec: Object) -> Iterator[str]:
         if not isinstance(excluded, list) or any(one not in _ALWAYS_EXCLUDED for one in excluded):
             yield f"excluded{scope}"
     yield from filter(spec.get, _SELECTORS)
-    if spec.get("includeClusterResources") is False:
-        yield "includeClusterResources"
+    # With any such exclusion, Velero saves only the kinds that are named (pkg/util/collections/includes_excludes.go).
+    # Velero 1.17 adds an exclusion by itself, so its default backup has neither nodes nor cluster roles.
+    names_none = spec.get("excludedClusterScopedResources") and not spec.get("includedClusterScopedResources")
+    if names_none or spec.get("includeClusterResources") is False:
+        yield "without cluster-scoped resources"
 
 
 def _of_status(archive: Archive, status: Object) -> Flaw | None:
