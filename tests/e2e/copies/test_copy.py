@@ -468,6 +468,7 @@ def test_undecrypted_secrets_fail_the_check_of_a_backup(new_cluster: Callable[..
     # A job that tries again must not pass by merely starting the copy.
     cluster.stop()
     assert cluster.run(*command).returncode == 2
+    cluster.stop()
     assert cluster.run(*command, "--accept-incomplete").returncode == 0
     cluster.remove()
 

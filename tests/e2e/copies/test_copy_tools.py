@@ -218,7 +218,8 @@ def test_a_copy_enforces_the_originals_pod_security_defaults_and_hardens_replace
     cluster = new_cluster("strict")
     file = cluster.directory / "admission.yaml"
     file.write_text(json.dumps(admission | {"plugins": [{"name": "PodSecurity", "configuration": defaults}]}))
-    cluster.up(f"--from={original.write(cluster.directory / 'dump.json')}", f"--from={file}")
+    dump = original.write(cluster.directory / "dump.json")
+    cluster.up(f"--from={dump}", f"--from={file}", "--accept-incomplete")
     assert "are not copied: the feature gate OfVendor=true." in cluster.up_output
     cluster("down")
     cluster.up()

@@ -157,9 +157,10 @@ def test_the_library():
         assert cluster.get("node", "a1")
 
 def test_an_incomplete_copy_must_be_accepted(kubette_cluster):
-    for make in (kubette.Cluster.create, kubette_cluster):
-        with pytest.raises(kubette.ClusterError, match="The input has no Secrets"):
-            make(from_="dump.json")
+    with pytest.raises(kubette.ClusterError, match="The input has no Secrets"):
+        kubette.Cluster.create(from_="dump.json")
+    with pytest.raises(pytest.fail.Exception, match="The input has no Secrets"):
+        kubette_cluster(from_="dump.json")
 """
 
 
