@@ -105,23 +105,37 @@ def _parsed(start: Start, found: Refusals) -> Any:
     words = []
     gates: dict[str, bool] = {}
     for name, value in _flags(start):
-        try:
-            if name == _GATES and start.program != "etcd":  # The flag itself knows the gates of this process's release.
-                gates |= feature_gates.parse(value)
-            else:
-                known.parse([f"--{name}={value}"])
-                words.append(f"--{name}={value}")
-        except (FlagError, ValueError) as error:
+        if name != _GATES or start.program == "etcd":
+            words.append(f"--{name}={value}")
+            continue
+        try:  # The flag itself knows the gates of this process's release.
+            gates |= feature_gates.parse(value)
+        except ValueError as error:
             found.problems.append(str(error))
-        except (HelpRequested, VersionRequested):
-            found.problems.append(f"--{name} ends the program")
-    options = known.parse(words)
+    options = known.parse(_accepted(known, words, found))
     if gates:
         errors = _gate_problems(start, gates)
         found.problems += errors.values()
         options.feature_gates = {name: value for name, value in gates.items() if name not in errors}
         options.changed.add(_GATES)
     return options
+
+
+def _accepted(known: FlagSet, words: list[str], found: Refusals) -> list[str]:
+    """Return the flags that can be parsed. Parsing costs as much for one as for many, so they are tried in halves."""
+    try:
+        known.parse(words)
+    except (FlagError, ValueError) as error:
+        problem = str(error)
+    except (HelpRequested, VersionRequested):
+        problem = f"{words[0].partition('=')[0]} ends the program"
+    else:
+        return words
+    if len(words) <= 1:
+        found.problems.append(problem)
+        return []
+    middle = len(words) // 2
+    return _accepted(known, words[:middle], found) + _accepted(known, words[middle:], found)
 
 
 def _gate_problems(start: Start, wanted: Mapping[str, object]) -> dict[str, str]:
