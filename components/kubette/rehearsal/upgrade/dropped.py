@@ -3,9 +3,11 @@
 A flag, a variable or a field may hold a secret, so the findings name them without their values.
 """
 
+import functools
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.kubeadm.configuration import cluster_config
 from kubette.kubeadm.configuration.config import Cluster
@@ -19,21 +21,30 @@ from kubette.rehearsal.upgrade import named_files, refused, starts, stored, word
 from kubette.rehearsal.upgrade.inventory import Inventory, Node
 from kubette.stdx.mappings import get_dotted
 
+_OLDEST = Release(1, releases.OLDEST_MINOR, 0)
 _OF_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")  # etcd ignores them later.
 _OF_LOGS = ("v", "vmodule", "log-level")
 _PATCHES = "Pass a patch for it with --patches at every upgrade. If you do that already, accept this finding."
+_LET_GO = "Let it go, because a release on the way refuses it."
 _RESOLVED = "/run/systemd/resolve/resolv.conf"  # kubeadm sets this wherever systemd-resolved runs.
-_FILE_FLAGS = ("-file", "-config", "config", "-cafile", "-certfile", "-keyfile")
+_UNSET: tuple[object, ...] = (None, "", "0", "0s", 0, [])  # kubeadm writes out such values.
+_FILE_FLAGS = ("-file", "config", "-cafile", "-certfile", "-keyfile")
 
 
 def of_control_plane(node: Node, cluster: Cluster, way: Sequence[Release]) -> Iterator[Finding]:
-    """Compare each static pod with the first manifest that replaces it. `cluster` has today's release."""
+    """Compare each static pod with the first manifest that replaces it."""
     for program, today in node.components.items():
-        written = [(release, starts.manifest(stored.upgraded(cluster, release), node, program)) for release in way]
-        release, new = next((pair for pair in written if pair[1]), (way[0], None))
-        if new and isinstance(today, StaticPod):
-            own = starts.manifest(cluster, node, program) or new
-            yield from _Replacement(program, node, today, new, release).findings(own, cluster)
+        written = {release: starts.manifest(stored.upgraded(cluster, release), node, program) for release in way}
+        replacing = {release: pod for release, pod in written.items() if pod}
+        if not replacing or not isinstance(today, StaticPod):
+            continue
+        first = min(replacing)
+        own = starts.written(stored.upgraded(cluster, _OLDEST), node, program) or replacing[first]
+        later = [
+            Start(program, starts.own_release(program, pod, release), today.command[1:], is_upstream=True)
+            for release, pod in replacing.items()
+        ]
+        yield from _Replacement(program, node, today, replacing[first], first).findings(own, later, cluster)
 
 
 class _Replacement:
@@ -47,11 +58,14 @@ class _Replacement:
         self._release = release
         self._section = starts.SECTIONS[program]
 
-    def findings(self, own: Definition, cluster: Cluster) -> Iterator[Finding]:
-        """Yield what is lost. `own` is what today's kubeadm writes, whose defaults the next one may change."""
+    def findings(self, own: Definition, later: Sequence[Start], cluster: Cluster) -> Iterator[Finding]:
+        """Yield what is lost. `own` is what the oldest kubeadm writes, whose defaults later ones have renamed.
+
+        `later` has today's command line in each release on the way.
+        """
         if self._program == "etcd":
             yield from self._data_directory()
-        yield from self._flags(own)
+        yield from self._flags(own, later)
         yield from self._volumes(cluster)
         yield from self._variables()
         yield from self._rest_of_pod()
@@ -78,29 +92,21 @@ class _Replacement:
             change = f"Set etcd.local.dataDir to {used} in the ConfigMap {stored.NAME}, or move the data."
             yield self._finding("dropped-flag", "data-dir", cause, change)
 
-    def _flags(self, own: Definition) -> Iterator[Finding]:
-        names = [name for name in self._today.flags if name not in (*_OF_FIRST_START, "data-dir")]
-        for name in names:
-            entries = _entries(self._today, name)
-            if entries in (_entries(self._new, name), _entries(own, name), set()):
+    def _flags(self, own: Definition, later: Sequence[Start]) -> Iterator[Finding]:
+        obsolete = functools.cache(lambda: refused.obsolete(later))
+        for name in self._today.flags:
+            lost = _entries(self._today, name) - _entries(self._new, name)
+            is_old_default = name not in self._new.flags and lost == _entries(own, name)
+            if not lost or is_old_default or name in (*_OF_FIRST_START, "data-dir"):
                 continue
-            what = f"another value of --{name}" if name in self._new.flags else f"the flag --{name}"
-            cause = self._lost(what)
-            if self._is_obsolete(name):
-                change = "Do not add it there, because the new release refuses it."
-                yield self._finding("dropped-flag", name, cause, change, fails=False)
+            cause = self._lost(f"a value of --{name}" if name in self._new.flags else f"the flag --{name}")
+            # A user who has just removed a refused setting from kubeadm-config must not be told to put it back.
+            if name in obsolete() or {f"{name}/{entry.partition('=')[0]}" for entry in lost} <= obsolete():
+                yield self._finding("obsolete-setting", name, cause, _LET_GO, fails=False)
                 continue
             if name == named_files.ENCRYPTION:
                 cause += " Every encrypted Secret would become unreadable."
             yield self._finding("dropped-flag", name, cause, self._add_to("extraArgs"), fails=name not in _OF_LOGS)
-
-    def _is_obsolete(self, name: str) -> bool:
-        """Return whether the new release refuses all that would be lost of a flag."""
-        release = self._new.image.rpartition(":")[2] if self._program == "etcd" else str(self._release)
-        kept = [word for word in self._new.command[1:] if not word.startswith(f"--{name}=")]
-        arguments = [*kept, *(f"--{name}={value}" for value in self._today.values(name))]
-        start = Start(self._program, release, arguments, is_upstream=True)
-        return refused.lacks_all(start, name, _entries(self._today, name) - _entries(self._new, name))
 
     def _volumes(self, cluster: Cluster) -> Iterator[Finding]:
         # Upstream also mounts the directories of an external etcd's certificates.
@@ -156,23 +162,37 @@ def _entries(definition: Definition, flag: str) -> set[str]:
     return {entry for value in definition.values(flag) for entry in value.split(",") if entry}
 
 
-def of_kubelet(inventory: Inventory, node: Node, first: Release) -> Iterator[Finding]:
+def of_kubelet(inventory: Inventory, node: Node, way: Sequence[Release]) -> Iterator[Finding]:
     shared = stored.component(inventory, cluster_config.KUBELET)
     if shared is None or node.archive is None:
         return
-    for path, value in _leaves(starts.document_in(node.archive.text(starts.KUBELET_FILE)), ""):
-        is_of_kubeadm = path == "containerRuntimeEndpoint" or (path, value) == ("resolvConf", _RESOLVED)
-        stored_value = get_dotted(shared, path)
-        is_unset = (stored_value is None and value in ("", "0s", "0", None, [])) or (value is not False and value == 0)
-        if is_of_kubeadm or value == stored_value or (is_unset and not stored_value):
-            continue
+    today = starts.document_in(node.archive.text(starts.KUBELET_FILE))
+    lost = [path for path, value in _leaves(today, "") if _is_own(path, value, get_dotted(shared, path))]
+    if not lost:
+        return
+    obsolete = refused.obsolete(Start("kubelet", str(release), (), today, is_upstream=True) for release in way)
+    stage = wording.line(way[0])
+    for path in lost:
+        subject = f"kubelet/{node.name}/{path}"
         cause = (
             f"{starts.KUBELET_FILE} on {node.name} has a value of {path} that the ConfigMap kubelet-config lacks, "
             "so kubeadm overwrites it."
         )
-        change = f"Put it into that ConfigMap if it suits all nodes. {_PATCHES.replace('Pass', 'Otherwise pass')}"
-        severity = Severity.NOTE if path.startswith("logging.") else Severity.FAILS
-        yield Finding(severity, "dropped-field", f"kubelet/{node.name}/{path}", cause, change, wording.line(first))
+        if path.replace(".", "/") in obsolete or path.partition(".")[0] in obsolete:
+            yield Finding(Severity.NOTE, "obsolete-setting", subject, cause, _LET_GO, stage)
+        else:
+            change = f"If it suits all nodes, put it into that ConfigMap. {_PATCHES.replace('Pass', 'Otherwise pass')}"
+            severity = Severity.NOTE if path.startswith("logging.") else Severity.FAILS
+            yield Finding(severity, "dropped-field", subject, cause, change, stage)
+
+
+def _is_own(path: str, value: object, shared_value: object) -> bool:
+    """Return whether a field of a kubelet's file is somebody's edit."""
+    if path == "containerRuntimeEndpoint" or (path, value) == ("resolvConf", _RESOLVED):
+        return False
+    if shared_value is None and value is not False:
+        return value not in _UNSET
+    return value != shared_value
 
 
 def _leaves(document: Mapping[str, Any], prefix: str) -> Iterator[tuple[str, Any]]:
@@ -189,7 +209,8 @@ def of_proxy(inventory: Inventory, cluster: Cluster, first: Release) -> Iterator
     if cluster.disabled("proxy"):
         return
     if today is None:
-        if not inventory.lacks("daemonsets.apps") and addons.RESTORES_MISSING.is_in(first.minor):
+        is_restored = addons.RESTORES_MISSING.is_in(first.minor) or inventory.config_map("kube-proxy")
+        if is_restored and not inventory.lacks("daemonsets.apps"):
             cause = "The cluster has no kube-proxy, but kubeadm would install it beside whatever replaces it."
             change = f"Set proxy.disabled in the ConfigMap {stored.NAME}, or pass --skip-phases=addon/kube-proxy."
             yield Finding(Severity.FAILS, "restored-addon", "kube-proxy", cause, change, wording.line(first))

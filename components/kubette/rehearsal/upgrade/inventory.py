@@ -75,6 +75,8 @@ class Inventory:
         self.nodes = sorted(self._nodes.values(), key=lambda node: (not node.is_control_plane, node.name))
         self.control_planes = [node for node in self.nodes if node.is_control_plane]
         self.servers = [release for node in self.nodes if (release := node.release_of(API_SERVER))]
+        # The importer has read such a file by the strictest release's rules, and keeps it to itself.
+        self.has_keys = any("encryption configuration" in one.description for one in survey.contents.sources)
         self.uses_kubeadm = bool(self.config_map("kubeadm-config")) or any(node.endpoint for node in self.nodes)
 
     def in_system(self, resource: str) -> Iterator[Object]:
@@ -98,7 +100,7 @@ class Inventory:
         contents = self.survey.contents
         if any(one.resource == resource and one.name.startswith("kube-system/") for one in contents.left_out):
             return True
-        return not contents.is_whole and next(self.in_system(resource), None) is None
+        return not contents.is_whole and all(one.namespace != "kube-system" for one in self.survey.entries(resource))
 
     def file(self, node: Node, path: str) -> bytes | None:
         """Return a file of a node. One that was given alone stands for the file of that name on every node."""

@@ -126,7 +126,8 @@ def findings(
         try:
             reader(_Reading(Source(path, content_of(Path(path))), component, release, content_of))
         except _Unseen as unseen:
-            yield _of_unseen(subject, flag, f"{unseen} on {node.name}", release)
+            if not (flag == ENCRYPTION and inventory.has_keys):
+                yield _of_unseen(subject, flag, f"{unseen} on {node.name}", release)
         except (ConfigError, StartupError, config_file.ConfigFileError, config_shape.ShapeError) as error:
             cause = f"{program} {stage} would refuse the file of --{flag}: {wording.quoted(error)}"
             change = f"Correct {component.host_path(path)} on {node.name}."
@@ -136,8 +137,7 @@ def findings(
 def _of_unseen(subject: str, flag: str, file: str, release: Release) -> Finding:
     cause = f"No input has {file}, which --{flag} leads to, so it is unknown whether the new release takes it."
     if flag != ENCRYPTION:
-        change = f"Pass that file with another --from, or collect all of them. {wording.ADD_ARCHIVE}"
-        return Finding(Severity.UNDECIDED, "unseen", subject, cause, change)
+        return Finding(Severity.UNDECIDED, "unseen", subject, cause, wording.ADD_FILE)
     from kubette.kube_apiserver.encryption.configuration import STRICT_SINCE_MINOR
 
     # Nobody should have to hand over keys, unless the rules for their file change on the way.

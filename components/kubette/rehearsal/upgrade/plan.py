@@ -1,11 +1,12 @@
 """Rehearses an upgrade: runs every check for each minor release on the way."""
 
+import contextlib
+import io
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from kubette.api import releases
 from kubette.api.releases import Release
-from kubette.component_base import logs
 from kubette.importer.reading.errors import InputError
 from kubette.importer.survey import Survey
 from kubette.kubeadm.configuration import config
@@ -35,25 +36,16 @@ class Upgrade:
     steps: list[str]
 
 
-class _NoLog:
-    """The components' readers log about what has no effect in kubette, which is nothing to another cluster."""
-
-    def write(self, severity: str, name: str, message: str, pairs: dict[str, object], depth: int) -> None:
-        pass
-
-
 def rehearse(survey: Survey, target: Release, now: float) -> Upgrade:
     """Return what an upgrade to `target` would meet. Raises InputError."""
     inventory = Inventory(survey)
     start = _start(inventory, target)
     way = steps.way(start, target)
     by_name: dict[str, Finding] = {}
-    logs.set_sink(_NoLog())
-    try:
+    # The components' readers log warnings that are meant for their own processes.
+    with contextlib.redirect_stderr(io.StringIO()):
         for finding in _findings(inventory, start, way, now):
             by_name.setdefault(finding.name, finding)  # It bites at the first release that has it.
-    finally:
-        logs.set_sink(None)
     findings = sorted(by_name.values(), key=lambda one: (one.stage, list(Severity).index(one.severity)))
     return Upgrade(str(start), findings, list(steps.of(inventory, way)))
 
@@ -82,6 +74,9 @@ def _findings(inventory: Inventory, start: Release, way: Sequence[Release], now:
         yield from stored.refusals(inventory, start, known[0])
     if cluster:
         yield from _of_kubeadm(inventory, cluster, known)
+    if not inventory.uses_kubeadm and releases.is_known(start):
+        with stored.running_as(start):
+            yield from _of_other_builds(inventory, start)
     for release in known:
         with stored.running_as(release):
             yield from _of_release(inventory, cluster, release)
@@ -98,14 +93,21 @@ def _findings(inventory: Inventory, start: Release, way: Sequence[Release], now:
 def _of_kubeadm(inventory: Inventory, cluster: Cluster, way: Sequence[Release]) -> Iterator[Finding]:
     yield from stored.unknown_sockets(inventory, cluster, way[0])
     yield from stored.coredns(inventory, cluster, way)
-    with stored.running_as(way[0]):
-        for node in inventory.nodes:
-            yield from dropped.of_control_plane(node, cluster, way)
-            yield from dropped.of_kubelet(inventory, node, way[0])
+    for node in inventory.nodes:
+        yield from dropped.of_control_plane(node, cluster, way)
+        yield from dropped.of_kubelet(inventory, node, way)
     for release in way:
         yield from dropped.of_proxy(inventory, cluster, release)
         yield from stored.outdated_gates(cluster, release)
         yield from nodes.kernels(inventory, release)
+
+
+def _of_other_builds(inventory: Inventory, start: Release) -> Iterator[Finding]:
+    """Excuse what upstream's release refuses today. The pods run with it, so they have a wrapper or another build."""
+    for one in _of_release(inventory, None, start):
+        if one.rule == refused.RULE and not one.subject.startswith("kubelet/"):
+            cause = f"Upstream's {one.cause} The cluster runs with that today, so the setting was not checked."
+            yield Finding(Severity.NOTE, one.rule, one.subject, cause, "Read your distribution's release notes.")
 
 
 def _of_release(inventory: Inventory, cluster: Cluster | None, release: Release) -> Iterator[Finding]:
@@ -118,6 +120,7 @@ def _of_release(inventory: Inventory, cluster: Cluster | None, release: Release)
     planned += starts.of_proxy(inventory, cluster, release)
     for one in planned:
         yield from refused.findings(one, release)
+        yield from refused.of_maturing_features(one, release)
 
 
 def _unseen(inventory: Inventory, cluster: Cluster | None, way: Sequence[Release]) -> Iterator[Finding]:
@@ -129,12 +132,16 @@ def _unseen(inventory: Inventory, cluster: Cluster | None, way: Sequence[Release
         )
         change = f"Read their release notes, and rehearse again when the cluster runs 1.{releases.OLDEST_MINOR - 1}."
         yield Finding(Severity.UNDECIDED, "unseen", "old-releases", cause, change, older[0])
-    if not inventory.nodes:
+    if not any(node.body for node in inventory.nodes):
         cause = "The inputs have no Nodes, so nothing shows their kubelets' releases."
         yield Finding(Severity.UNDECIDED, "unseen", "nodes", cause, wording.add_dump("nodes"))
     if names := [node.name for node in inventory.nodes if starts.kubelet(node) is None]:
         cause = f"The kubelet's flags and files on {wording.listed(names)} were not seen."
         yield Finding(Severity.NOTE, "unseen", "kubelet-files", cause, wording.ADD_ARCHIVE)
+    for node in inventory.nodes:
+        if path := starts.unseen_kubelet_file(inventory, node):
+            cause = f"No input has {path} on {node.name}, which the kubelet's --config names."
+            yield Finding(Severity.UNDECIDED, "unseen", f"kubelet/{node.name}/config", cause, wording.ADD_FILE)
     if names := [node.name for node in inventory.control_planes if node.archive is None]:
         cause = f"The certificates on {wording.listed(names)} were not seen."
         change = "Run `kubeadm certs check-expiration` there, or pass the same archive as for the kubelet's files."

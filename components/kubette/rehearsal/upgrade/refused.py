@@ -10,8 +10,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from kubette.api.releases import Release
-from kubette.component_base.installation import foreign_program
-from kubette.component_base.upstream import known_flags
+from kubette.component_base import feature_gates
 from kubette.program_options import refusals
 from kubette.program_options.definitions import command_lines
 from kubette.program_options.refusals import Start
@@ -20,6 +19,7 @@ from kubette.rehearsal.upgrade import wording
 from kubette.rehearsal.upgrade.starts import Planned
 from kubette.stdx import mappings
 
+RULE = "refused-setting"
 # Each entry of these flags is a setting of its own.
 _LISTS = ("controllers", "feature-gates", "runtime-config", "disable-admission-plugins", "enable-admission-plugins")
 _GATES = "featureGates"
@@ -46,7 +46,7 @@ def findings(planned: Planned, release: Release) -> Iterator[Finding]:
     start = planned.start
     stage = wording.line(release)
     program = f"etcd {start.release}" if start.program == "etcd" else f"{start.program} {stage}"
-    for setting, error in culprits(start):
+    for setting, error in _culprits(start):
         is_flag = setting.is_flag if setting else bool(planned.flags_place)
         place = planned.flags_place if is_flag else planned.document_place
         owner = planned.flags_owner if is_flag else planned.document_owner
@@ -58,10 +58,43 @@ def findings(planned: Planned, release: Release) -> Iterator[Finding]:
             path = "-".join(re.findall(r"\w+", wording.quoted(error))[:_WORDS_OF_SUBJECT])
             change = f"Correct {place}."
         subject = "/".join(filter(None, (start.program, owner, path)))
-        yield Finding(Severity.FAILS, "refused-setting", subject, cause, change, stage)
+        yield Finding(Severity.FAILS, RULE, subject, cause, change, stage)
 
 
-def culprits(start: Start) -> Iterator[tuple[Setting | None, str]]:
+def of_maturing_features(planned: Planned, release: Release) -> Iterator[Finding]:
+    """Yield the features that become beta while only alpha APIs are enabled.
+
+    The API server may then wait for a beta API for ever. We serve neither, so we cannot tell which feature has one.
+    """
+    start = planned.start
+    flags = command_lines.flags([start.program, *start.arguments])
+    entries = ",".join(_flags(start).get("runtime-config", ())).split(",")
+    enabled = [_key(entry) for entry in entries if not entry.endswith("=false")]
+    groups = {key.partition("/")[0] for key in enabled if "alpha" in key}
+    groups -= {key.partition("/")[0] for key in enabled if "beta" in key}
+    if not groups or "api/all" in enabled or "api/beta" in enabled:
+        return
+    stage = wording.line(release)
+    for entry in flags.get("feature-gates", "").split(","):
+        gate = feature_gates.table().get(_key(entry))
+        now = gate.at(release.minor) if gate and entry.endswith("=true") else None
+        if now and (now.since, now.maturity, now.is_on) == (release.minor, feature_gates.BETA, False):
+            cause = (
+                f"The feature {_key(entry)} becomes beta in {stage}, but --runtime-config enables only an alpha API of "
+                f"{wording.listed(sorted(groups))}. If its API moves too, the components may never become ready."
+            )
+            change = f"Read the release notes, and enable the beta API in {planned.flags_place} for that upgrade."
+            yield Finding(
+                Severity.UNDECIDED, "maturing-feature", f"{start.program}/{_key(entry)}", cause, change, stage
+            )
+
+
+def obsolete(later_starts: Iterable[Start]) -> set[str]:
+    """Return the paths of the settings that any of these starts must do without."""
+    return {setting.path for start in later_starts for setting, _ in _culprits(start) if setting}
+
+
+def _culprits(start: Start) -> Iterator[tuple[Setting | None, str]]:
     """Yield each error with the setting that causes it, if it is a single one."""
     unexplained: set[str] = set()
     errors = refusals.of(start).problems
@@ -76,15 +109,16 @@ def culprits(start: Start) -> Iterator[tuple[Setting | None, str]]:
 
 
 def _culprit(start: Start, error: str, errors: list[str]) -> Setting | None:
-    """Return a setting without which the error goes. The best is one that it names, and that nothing else needs."""
+    """Return a setting without which the error goes. The best is one that it names, or that nothing else needs."""
     words = set(re.findall(r"[\w./-]+", error.replace("--", " ")))
-    settings = sorted(_settings(start), key=lambda one: (one.entry or one.name).lstrip("-") not in words)
+    settings = list(_settings(start))
+    named = [one for one in settings if (one.entry or one.name).lstrip("-") in words]
     found = None
-    for setting in settings:
+    for setting in dict.fromkeys([*named, *settings]):
         remaining = refusals.of(_without(start, setting)).problems
         if error in remaining:
             continue
-        if set(remaining) <= set(errors) or (setting.entry or setting.name) in words:
+        if setting in named or set(remaining) <= set(errors):
             return setting
         found = found or setting
     return found
@@ -121,12 +155,3 @@ def _flags(start: Start) -> dict[str, list[str]]:
 
 def _key(entry: str) -> str:
     return entry.partition("=")[0].strip()
-
-
-def lacks_all(start: Start, flag: str, entries: Iterable[str]) -> bool:
-    """Return whether a program does not have a flag, or refuses each of these entries of it."""
-    found = {setting for setting, _ in culprits(start) if setting}
-    if flag in _LISTS:
-        wanted = {Setting(True, flag, _key(entry)) for entry in entries}
-        return bool(wanted) and wanted <= found
-    return flag in known_flags.lacking(start.program, foreign_program.release_of(start.release))

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
+from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.apimachinery import meta
 from kubette.component_base.installation import foreign_program
@@ -45,9 +46,16 @@ class Planned:
 
 
 def manifest(cluster: Cluster, node: Node, component: str) -> StaticPod | None:
-    """Return the static pod that kubeadm writes for a node, or None if it leaves the present one alone."""
+    """Return the static pod that an upgrade puts on a node, or None if it leaves the present one alone."""
+    if component == "etcd" and (cluster.etcd_external or _keeps_etcd(cluster, node.components[component])):
+        return None
+    return written(cluster, node, component)
+
+
+def written(cluster: Cluster, node: Node, component: str) -> StaticPod | None:
+    """Return the static pod that kubeadm builds for a node's component, if it knows the node's address."""
     host, _, port = node.endpoint.rpartition(":")
-    if component not in node.components or not port.isdecimal():
+    if not port.isdecimal():
         return None
     today = node.components[component]
     local = Local(node.name, host.strip("[]"), int(port))
@@ -58,8 +66,6 @@ def manifest(cluster: Cluster, node: Node, component: str) -> StaticPod | None:
             pod = manifests.kube_controller_manager(cluster, local, not today.flag("cluster-signing-key-file"))
         case "kube-scheduler":
             pod = manifests.kube_scheduler(cluster, local)
-        case _ if cluster.etcd_external or _keeps_etcd(cluster, today):
-            return None
         case _:
             pod = manifests.etcd(cluster, local, {node.name: today.flag("initial-advertise-peer-urls")})
     return static_pods.of_pod(pod)
@@ -75,24 +81,34 @@ def control_plane(node: Node, cluster: Cluster | None, release: Release) -> dict
     """Return how a node's components run in a release. Without kubeadm, they keep their flags."""
     if cluster is None or not node.endpoint:
         return {name: today for name, today in node.components.items() if name != "etcd"}
-    written = {name: manifest(stored.upgraded(cluster, release), node, name) for name in node.components}
-    return {name: pod for name, pod in written.items() if pod}
+    pods = {name: manifest(stored.upgraded(cluster, release), node, name) for name in node.components}
+    return {name: pod for name, pod in pods.items() if pod}
+
+
+def own_release(program: str, definition: Definition, release: Release) -> str:
+    """Return the release of a program in a cluster of `release`. If etcd's tag is no version, take the usual one."""
+    if program != "etcd":
+        return str(release)
+    tag = images.tag_of(definition.image)
+    return tag if foreign_program.release_of(tag) else releases.companions(release.minor, release.patch).etcd
 
 
 def of_control_plane(inventory: Inventory, node: Node, cluster: Cluster | None, release: Release) -> Iterator[Planned]:
     for program, definition in control_plane(node, cluster, release).items():
-        own_release = images.tag_of(definition.image) if program == "etcd" else str(release)
-        if not foreign_program.release_of(own_release):
-            continue
 
         def read(path: str, definition: Definition = definition) -> bytes:
             return inventory.file(node, definition.host_path(path)) or b""
 
-        start = Start(program, own_release, definition.command[1:], read=read, is_upstream=True)
+        start = Start(
+            program, own_release(program, definition, release), definition.command[1:], read=read, is_upstream=True
+        )
         if definition is node.components[program]:
             yield Planned(start, f"the command line of {program} on {node.name}", flags_owner=node.name)
-        else:
-            yield Planned(start, f"{SECTIONS[program]}.extraArgs in the ConfigMap {stored.NAME}")
+            continue
+        place = f"{SECTIONS[program]}.extraArgs in the ConfigMap {stored.NAME}"
+        if program == "etcd" and cluster and any(cluster.image_of("etcd")):  # kubeadm's own flags may not suit it.
+            place += ", or change etcd.local.imageTag there"
+        yield Planned(start, place)
 
 
 def of_kubelets(inventory: Inventory, release: Release) -> Iterator[Planned]:
@@ -129,6 +145,13 @@ def kubelet(node: Node) -> Definition | None:
     definition = node.archive.definition("kubelet")
     is_seen = any(definition.files) or node.archive.has(_FLAGS_FILE) or node.archive.has(KUBELET_FILE)
     return definition if is_seen else None
+
+
+def unseen_kubelet_file(inventory: Inventory, node: Node) -> str:
+    """Return the path of a kubelet's configuration if that outlasts the upgrade, and its node's archive lacks it."""
+    path = (kubelet(node) or Definition()).flag("config")
+    is_rewritten = inventory.uses_kubeadm and path == KUBELET_FILE
+    return "" if is_rewritten or node.archive is None or node.archive.has(path) else path
 
 
 def _without_pause_image(archive: Archive) -> Archive:

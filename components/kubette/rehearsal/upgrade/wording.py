@@ -7,6 +7,7 @@ from kubette.api.releases import Release
 from kubette.rehearsal.upgrade import archives
 
 ADD_ARCHIVE = f"Run `{archives.COMMAND}` on the node, and pass the archive with another --from."
+ADD_FILE = f"{ADD_ARCHIVE} Add the file to the command's paths if they lack it."
 _NAMES_SHOWN_MAX = 3
 _QUOTED_LENGTH_MAX = 400
 # The errors of programs repeat a whole file, a flag's value, and a URL with its password.
