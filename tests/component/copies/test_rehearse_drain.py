@@ -5,7 +5,9 @@ import pytest
 import kubette
 from harness.samples import nights
 from harness.samples.nights import dips, found, sized
-from harness.samples.originals import CRASHING, UNREADY, ago, claimed, container, pod_spec
+from harness.samples.originals import CRASHING, DRIVER, UNREADY, ago, claimed, container, pod_spec
+from kubette.apimachinery import meta
+from kubette.stdx.mappings import without_keys
 
 APART = {
     "podAntiAffinity": {
@@ -53,7 +55,10 @@ def test_each_workload_that_reaches_zero_fails_the_night_with_its_cause(drain) -
     original.deployment("unconfigured", ["a"], spec={"containers": [container(envFrom=[{"secretRef": {"name": "x"}}])]})
     original.job("training", "a")
     original.named("Job", "training")["spec"]["backoffLimit"] = 0
+    original.job("report-1", "a", owner=original.cron_job("report"))
+    original.named("Job", "report-1")["spec"]["backoffLimit"] = 0
     report = drain(original, nodes=["node/a"])
+    assert "job-fails:cronjob/default/report" in found(report, "note")
     assert dips(report.waves[0]) == {
         "single": (1, 0, 1, "one replica"),
         "pair": (2, 0, 2, "no budget keeps one"),
@@ -118,6 +123,21 @@ def test_a_pod_that_needs_an_hour_to_start_is_slow_and_not_stuck(drain) -> None:
     (wave,) = drain(original, nodes=["a"]).waves
     assert wave.ends
     assert 7200 < wave.seconds < 7300
+
+
+def test_a_replacement_gets_its_volumes_on_the_new_node(drain) -> None:
+    original = nights.cluster("a b")
+    original.volume("data", "a")
+    original.deployment("attached", ["a"], spec=pod_spec(volumes=claimed("data")))
+    original.add("storage.k8s.io/v1", "StorageClass", "disk", "", provisioner=DRIVER)
+    original.volume("scratch-0-tmp", "a")
+    claim = original.named("PersistentVolumeClaim", "scratch-0-tmp")
+    ephemeral = {"volumeClaimTemplate": {"spec": without_keys(claim["spec"], ["volumeName"])}}
+    pod = nights.stateful_set(original, "scratch", {"a": pod_spec(volumes=[{"name": "tmp", "ephemeral": ephemeral}])})
+    claim["metadata"]["ownerReferences"] = [meta.controller_reference(pod, "v1", "Pod")]
+    report = drain(original, nodes=["a"])
+    assert dips(report.waves[0]) == dict.fromkeys(("attached", "scratch"), (1, 0, 1, "one replica"))
+    assert not found(report, "undecided")
 
 
 def test_a_webhook_that_goes_down_with_its_node_keeps_replacements_out(drain) -> None:

@@ -40,7 +40,7 @@ async def play(stage: Stage, nodes: Sequence[str], is_last: bool) -> Played:
         lucky += chance.of_placement(witness.tally, unprotected)
     holders = sorted({one.subject for one in held})
     wave = Wave(", ".join(nodes), list(nodes), not held, round(witness.busy_s), dips, held=holders)
-    return Played(wave, [*findings, *lucky], moved)
+    return Played(wave, [*findings, *lucky, *stage.bugs()], moved)
 
 
 async def _cordon(stage: Stage, nodes: Sequence[str], is_cordoned: bool) -> None:

@@ -31,7 +31,7 @@ async def play(stage: Stage, plane: ControlPlane, name: str, nodes: Sequence[str
     findings = [*filter(None, [failure]), *outcome.findings(dips, short, is_drain=False)]
     findings += outcome.of_jobs(witness.failed_jobs)
     wave = Wave(name, list(nodes), not short and not failure, round(seconds), dips, etcd=plane.etcd_after(nodes))
-    return Played(wave, findings, {} if failure else moved)
+    return Played(wave, [*findings, *stage.bugs()], {} if failure else moved)
 
 
 async def _recover(stage: Stage, nodes: Sequence[str]) -> float:

@@ -82,10 +82,12 @@ def _why_down(before: int, is_preempted: bool, is_drain: bool) -> Cause:
 
 
 def of_jobs(failed: Mapping[str, str]) -> Iterator[Finding]:
+    """Yield the Jobs that fail. A CronJob's run is in the backup by chance, and its next one comes by itself."""
     for job, message in failed.items():
+        severity = Severity.NOTE if workloads.kind_of(job) == "cronjob" else Severity.FAILS
         text = f"The Job fails for good when it loses a pod ({message})."
         change = "Let it finish first, or give it a podFailurePolicy that ignores DisruptionTarget."
-        yield Finding(Severity.FAILS, "job-fails", job, text, change)
+        yield Finding(severity, "job-fails", job, text, change)
 
 
 def merged(found: Iterable[tuple[str, Finding]]) -> list[Finding]:

@@ -1,6 +1,6 @@
 """Sets up a simulation with its witness, and lets it come to rest."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from kubette.api.copies import record
@@ -8,7 +8,7 @@ from kubette.apimachinery import k8s
 from kubette.importer import original
 from kubette.importer.gaps import Gaps
 from kubette.importer.survey import Survey
-from kubette.rehearsal.findings import Finding
+from kubette.rehearsal.findings import Finding, Severity
 from kubette.rehearsal.night import doubts, workloads
 from kubette.rehearsal.night.witness import Witness
 from kubette.rehearsal.report import Wave
@@ -40,6 +40,11 @@ class Stage:
         # A snapshot may catch a rollout, or pods that are just starting.
         self.simulation.play(self.witness.wait_until(lambda: False))
         self.ready = {name: tally.count(name) for name in tally.workloads() if workloads.is_serving(name)}
+
+    def bugs(self) -> Iterator[Finding]:
+        for bug in self.simulation.bugs:
+            text = f"One of kubette's components has failed, so the result may be wrong ({bug})."
+            yield Finding(Severity.UNDECIDED, "internal-error", "kubette", text, "Please report this.")
 
     def by_workload(self, pods: Iterable[k8s.Pod]) -> dict[str, k8s.Pod]:
         return {self.witness.tally.workload_of(pod): pod for pod in pods}

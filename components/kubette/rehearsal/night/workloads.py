@@ -13,10 +13,11 @@ from kubette.apimachinery import k8s, meta
 from kubette.importer import conduct
 from kubette.importer.survey import Survey
 from kubette.kubelet.hollow.adopted import behaviour
+from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 
 # The pods of these serve only their own node, or nobody.
-_NOT_SERVING = ("daemonset", "job", "node")
+_NOT_SERVING = ("cronjob", "daemonset", "job", "node")
 
 
 class State(Enum):
@@ -41,8 +42,10 @@ class Tally:
 
     def __init__(self, survey: Survey, original: Original) -> None:
         self._original = original
-        replica_sets = survey.objects("replicasets.apps")
-        self._owners = {meta.uid(one): meta.controller_of(one) for one in replica_sets}
+        self._owners = {meta.uid(one): meta.controller_of(one) for one in survey.objects("replicasets.apps")}
+        for job in survey.objects("jobs.batch"):
+            if (owner := meta.controller_of(job)) and owner["kind"] == "CronJob":
+                self._owners[meta.uid(job)] = owner
         tied = [one["spec"] for one in survey.objects("persistentvolumes") if one["spec"].get("nodeAffinity")]
         self._tied = {(get_in(one, "claimRef", "namespace"), get_in(one, "claimRef", "name")) for one in tied}
         self._pods: dict[str, dict[str, tuple[k8s.Pod, State]]] = defaultdict(dict)
@@ -54,6 +57,8 @@ class Tally:
 
     def workload_of(self, pod: k8s.Pod) -> str:
         owner = meta.controller_of(pod)
+        if pod_spec.is_mirror(pod):
+            return f"node/{meta.key(pod)}"
         if owner is None:
             return f"pod/{meta.key(pod)}"
         return self.workload_of_owner(meta.namespace(pod), owner)

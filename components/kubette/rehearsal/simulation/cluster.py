@@ -7,6 +7,7 @@ import os
 import pickle
 import random
 import signal
+import sys
 from collections.abc import Callable, Coroutine, Mapping
 from typing import TYPE_CHECKING, TypeVar, cast
 
@@ -70,7 +71,9 @@ class Simulation:
         os.environ[version.VARIABLE] = str(survey.contents.release)
         time = skipping_loop.Time(survey.taken_at or SYSTEM_CLOCK.wall())
         SYSTEM_CLOCK.simulate(time)
-        logs.set_sink(_Silence())
+        log = _BugLog()
+        logs.set_sink(log)
+        self.bugs = log.bugs.keys()
         staging.slow_down(original, survey)
         self._survey = survey
         self._original = original
@@ -181,11 +184,16 @@ class Simulation:
             listener(event)
 
 
-class _Silence:
-    """Drops the components' logs. They report what goes wrong in the copy, which the findings say better."""
+class _BugLog:
+    """Keeps the components' own errors, after which they carry on. All else that they log, the findings say better."""
+
+    def __init__(self) -> None:
+        self.bugs: dict[str, None] = {}
 
     def write(self, severity: str, name: str, message: str, pairs: dict[str, object], depth: int) -> None:
-        pass
+        error = sys.exception()
+        if severity == "E" and type(error).__module__ == "builtins" and error and not isinstance(error, TimeoutError):
+            self.bugs[f"{type(error).__name__}: {error}"] = None
 
 
 def _words(flags: Mapping[str, str]) -> list[str]:
