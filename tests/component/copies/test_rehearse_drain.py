@@ -207,7 +207,7 @@ def test_winning_the_last_room_is_no_proof_and_an_autoscaler_may_add_some(drain)
     original.budget("early", maxUnavailable=1)
     original.deployment("late", ["a", "b"], spec=sized("1500m"))
     original.deployment("filler", ["b"], spec=sized("400m"))
-    assert set(found(drain(original, nodes=["a"]), "undecided", "fails")) == {"race-for-room:deployment/default/early"}
+    assert set(found(drain(original, nodes=["a"]), "undecided", "fails")) == {"race-for-room:nodes"}
     original.deployment("more", ["b"], spec=sized("2"))
     assert drain(original, nodes=["a"]).verdict == "fails"
     original.add("v1", "ConfigMap", "cluster-autoscaler-status", "kube-system")

@@ -20,6 +20,7 @@ from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.hollow import server
 from kubette.kubelet.hollow.adopted import app as adopted
+from kubette.kubelet.hollow.adopted.behaviour import Pace
 from kubette.kubelet.hollow.nodes import Nodes
 from kubette.kubelet.hollow.pods import Pods
 from kubette.kubelet.hollow.slices import Slices
@@ -71,7 +72,7 @@ async def serve(options: Options) -> None:
     client = Client(connection, f"hollow-nodes/{version.git_version()}", "kubelet", resumes_watches=False)
     async with client, Scope() as scope:
         if copy_marker.is_set():
-            await adopted.run(client, copy_marker.read(record.PATH), common, SYSTEM_CLOCK)
+            await adopted.run(client, copy_marker.read(record.PATH), common, SYSTEM_CLOCK, Pace())
             return
         node_informer = Informer(client, resources.NODES, label_selector=hollow_nodes.LABEL)
         pod_informer = Informer(client, resources.PODS, field_selector="spec.nodeName!=")

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from kubette.api import caveats
 from kubette.apimachinery import k8s, meta
 from kubette.importer import operated
 from kubette.rehearsal.findings import Finding, Severity
@@ -12,15 +13,21 @@ from kubette.stdx.mappings import get_in
 
 
 def of_room(tally: Tally, short: Mapping[str, Shortage], delayed: Mapping[str, k8s.Pod]) -> Iterator[Finding]:
-    """Yield the workloads that have won the last room. `delayed` have had to wait for their own replacements."""
+    """Yield a doubt if the last room has gone to one of the `delayed`, which had to wait for their replacements."""
     losers = {}
     for workload, shortage in short.items():
         if shortage.cause.label == causes.NO_ROOM:
             losers[workload] = max(map(_priority, tally.pods(workload, State.UNSCHEDULED)))
+    winners = []
     for workload, pod in delayed.items():
-        if rivals := [name for name in losers if name != workload and losers[name] >= _priority(pod)]:
-            text = f"It competes with {rivals[0]} for the last room. If it loses, its budget holds the drain."
-            yield Finding(Severity.UNDECIDED, "race-for-room", workload, text, "Add a node first.")
+        if any(name != workload and priority >= _priority(pod) for name, priority in losers.items()):
+            winners.append(workload)
+    if winners:
+        text = (
+            f"The last room goes to {caveats.abridged(winners)}, but could go to {caveats.abridged(losers)}. "
+            "A budget would then hold the drain."
+        )
+        yield Finding(Severity.UNDECIDED, "race-for-room", "nodes", text, "Add a node first.")
 
 
 def _priority(pod: k8s.Pod) -> int:

@@ -1,6 +1,6 @@
 """Follows the pods of a simulation, and notices when nothing can change any more.
 
-A cluster is never still, because heartbeats, retries and crash loops go on for ever. But it has come to rest when all
+A cluster is never still, because heartbeats and retries go on for ever. But it has come to rest when all
 of its timers have fired once more, and no workload has reached a state that is new. That wait is in simulated time, so
 it costs next to nothing, and a slow computer cannot turn a slow drain into a hang.
 """

@@ -97,7 +97,7 @@ class Tally:
                     self.note(pod, is_gone=False)
 
     def note(self, pod: k8s.Pod, is_gone: bool) -> bool:
-        """Take in a change. Return whether it is progress, and not a crash loop that comes round again."""
+        """Take in a change. Return whether it is progress, and not a loop that comes round again."""
         workload = self.workload_of(pod)
         counts = self._counts[workload]
         _, old = self._pods[workload].pop(meta.uid(pod), (None, None))

@@ -32,6 +32,7 @@ from kubette.kube_scheduler import config as scheduler_config
 from kubette.kube_scheduler.metrics import Metrics
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.hollow.adopted import app as hollow_nodes
+from kubette.kubelet.hollow.adopted.behaviour import Pace
 from kubette.program_options.kube_apiserver import options as api_options
 from kubette.program_options.kube_controller_manager import controllers
 from kubette.program_options.kube_controller_manager import options as controller_options
@@ -142,7 +143,8 @@ class Simulation:
             scope.start(self._schedule())
             # A kubelet renews its lease four times in the lease's duration.
             kubelet = Config("", "", features=self._server.core.features, lease_duration_s=2 * self._silence_s)
-            scope.start(hollow_nodes.run(self.client, self._original, kubelet, SYSTEM_CLOCK, staging.STOP_S_MAX))
+            pace = Pace(staging.STOP_S_MAX, repeats_crashes=False)
+            scope.start(hollow_nodes.run(self.client, self._original, kubelet, SYSTEM_CLOCK, pace))
             await scope.wait()
 
     async def _add_system_objects(self) -> None:

@@ -8,6 +8,7 @@ from kubette.client.rest import Client
 from kubette.client.store import by_node
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.hollow.adopted.attachments import Attachments
+from kubette.kubelet.hollow.adopted.behaviour import Pace
 from kubette.kubelet.hollow.adopted.nodes import Nodes
 from kubette.kubelet.hollow.adopted.operators import Operators
 from kubette.kubelet.hollow.adopted.pods import Pods
@@ -16,14 +17,14 @@ from kubette.stdx.clock import Clock
 from kubette.stdx.tasks import Scope
 
 
-async def run(client: Client, original: Original, common: Config, clock: Clock, stop_s: float = 0.0) -> None:
-    """Run until cancelled. With `stop_s`, pods take that long to stop, if their grace period allows it."""
+async def run(client: Client, original: Original, common: Config, clock: Clock, pace: Pace) -> None:
+    """Run until cancelled."""
     informers = InformerFactory(client)
     informers.informer(resources.PODS, indexers={"node": by_node})
     caveats = CaveatRecorder(client, "hollow-nodes")
     nodes = Nodes(client, informers, original, common, clock)
     attachments = Attachments(client, informers, nodes, caveats)
-    pods = Pods(client, informers, nodes, attachments, original, caveats, common, clock, stop_s)
+    pods = Pods(client, informers, nodes, attachments, original, caveats, common, clock, pace)
     operators = Operators(client, informers, nodes, original, caveats)
     provisioner = Provisioner(client, informers, original, caveats)
     controllers = [*nodes.controllers, *attachments.controllers, pods.controller, operators.controller]

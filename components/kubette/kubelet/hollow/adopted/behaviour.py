@@ -4,6 +4,7 @@ import hashlib
 import ipaddress
 import math
 from collections.abc import Collection, Iterable
+from dataclasses import dataclass
 
 from kubette.api.copies import record, signatures
 from kubette.api.copies.record import Conduct, Original, Trouble
@@ -22,6 +23,19 @@ _OWN_FINALIZERS = ("batch.kubernetes.io/job-tracking", meta.DELETE_DEPENDENTS, m
 # Many network plugins give their nodes no range. RFC 2544 and RFC 5180 reserve these for tests.
 _SPARE_IPV4 = "198.18.0.0/15"
 _SPARE_IPV6 = "2001:2::/64"
+
+
+@dataclass(frozen=True, slots=True)
+class Pace:
+    """How long things take. A rehearsal wants times to plan with, and no work for a crash that changes nothing."""
+
+    stop_s: float = 0.0  # A pod takes this long to stop, if its grace period allows it.
+    repeats_crashes: bool = True
+
+
+def is_backing_off(status: k8s.PodStatus) -> bool:
+    reasons = (get_in(one, "state", "waiting", "reason") for one in container_statuses.all_of(status))
+    return "CrashLoopBackOff" in reasons
 
 
 def conduct_of(original: Original, pod: k8s.Pod) -> Conduct:

@@ -58,9 +58,9 @@ class Pods:
         recorder: CaveatRecorder,
         common: Config,
         clock: Clock,
-        stop_s: float,
+        pace: behaviour.Pace,
     ) -> None:
-        self._stop_s = stop_s
+        self._pace = pace
         self._client = client
         self._informer = informers.informer(resources.PODS)
         self._budgets = informers.informer(resources.PODDISRUPTIONBUDGETS, indexers={"namespace": by_namespace})
@@ -170,7 +170,7 @@ class Pods:
         conduct = behaviour.conduct_of(self._original, pod)
         annotated = ANNOTATIONS.of_pod(pod, now)
         budgets = self._budgets.store.by_index("namespace", meta.namespace(pod))
-        settings = behaviour.settings(self._original, pod, annotated.settings, budgets, self._stop_s)
+        settings = behaviour.settings(self._original, pod, annotated.settings, budgets, self._pace.stop_s)
         warnings = dict.fromkeys(annotated.mistakes, "InvalidAnnotation")
         if not entry.has_all_it_needs and not pod_spec.is_deleted(pod):
             entry.book.ip = entry.book.ip or behaviour.address(pod, shown, self._addresses_on(meta.name(shown)))
@@ -184,6 +184,8 @@ class Pods:
         while entry.book.events:
             node.recorder.pod(pod, *entry.book.events.pop(0))
         entry.due = entry.book.due if entry.has_all_it_needs else min(entry.book.due, now + _NEEDS_RETRY_S)
+        if not (self._pace.repeats_crashes or pod_spec.is_deleted(pod)) and behaviour.is_backing_off(status):
+            entry.due = math.inf
         entry.written = await pod_writes.write(self._client, pod, status, gates)
 
     def _rejection(self, pod: k8s.Pod, shown: k8s.Node) -> admission.Rejection | None:
