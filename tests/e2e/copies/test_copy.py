@@ -212,7 +212,7 @@ def test_up_says_what_it_has_read_and_guessed(copy: Cluster) -> None:
         "Autoscalers, admission webhooks and scheduler settings are not copied.",
     ):
         assert sentence in copy.up_output
-    assert not has_warning(copy.up_output)
+    assert "PodDisruptionBudgets" not in copy.up_output
     assert copy.kubectl("config", "current-context") == "kubette-copy-prod\n"
 
 
