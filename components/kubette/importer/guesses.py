@@ -6,7 +6,6 @@ from dataclasses import dataclass
 
 from kubette.api import caveats
 from kubette.api.caveats import Reason
-from kubette.api.copies import record
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.importer import conduct, original_flags, pinning
@@ -31,30 +30,6 @@ class Guess:
     reason: Reason
     about: k8s.ObjectReference
     message: str
-
-
-def of_gaps(gaps: Gaps) -> Iterator[str]:
-    """Yield a warning for each gap that can make a rehearsal end differently."""
-    if record.BUDGETS in gaps.resources:
-        yield "The input has no PodDisruptionBudgets. If the original has any, a drain can end here and hang there."
-    if "pods" in gaps.resources:
-        yield "The input has no pods. So the copy creates its own, chooses their nodes, and assumes that they work."
-    if gaps.namespaces:
-        yield (
-            f"The input has nothing from some namespaces ({caveats.abridged(gaps.namespaces)}). Their budgets cannot "
-            "hold a drain here, and their pods take no room on the nodes."
-        )
-    if gaps.owners:
-        counted = ", ".join(f"{count} {kind}" for kind, count in sorted(gaps.owners.items()))
-        yield (
-            f"The input lacks the owners of some objects ({counted}). So the garbage collector is off, and the "
-            "pods of those owners are replaced by a guess."
-        )
-    if gaps.nodes:
-        yield f"The input lacks nodes that have pods ({caveats.abridged(gaps.nodes)}). Those pods stay as they are."
-    if gaps.claims or gaps.volumes:
-        names = caveats.abridged([*gaps.claims, *gaps.volumes])
-        yield f"The input lacks claims or volumes that pods use ({names}). A replacement of such a pod stays Pending."
 
 
 def found(survey: Survey, gaps: Gaps, warnings: Sequence[str], now: float) -> Iterator[Guess]:
