@@ -73,8 +73,11 @@ def parameters(name: str, function: Callable[..., object]) -> Iterator[str]:
 
 
 def members(name: str, public: type) -> Iterator[str]:
-    """Yield a class, and the public fields, properties and methods that kubette has given it."""
+    """Yield a function with its parameters, or a class with the public members that kubette has given it."""
     yield name
+    if inspect.isfunction(public):
+        yield from parameters(name, public)
+        return
     if issubclass(public, Exception):
         return  # The reference shows none of their members.
     if dataclasses.is_dataclass(public):

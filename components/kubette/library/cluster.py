@@ -21,10 +21,11 @@ from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.operations import report
 from kubette.library.checkpoint import Checkpoint, checkpoint_of
 from kubette.library.cluster_objects import ClusterObjects
-from kubette.library.cluster_programs import HostState, StrPath, own_variables
+from kubette.library.cluster_programs import HostState, own_variables
 from kubette.machines import layout, spec
 from kubette.machines.spec import DEFAULT_NAME
 from kubette.machines.supervision.power import DRAIN_TIMEOUT_S, SWAP_TIMEOUT_S
+from kubette.stdx.files import StrPath
 
 if TYPE_CHECKING:
     from kubette.cluster.clock.api import Clock

@@ -15,8 +15,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, overload
 
 from kubette.cluster.errors import ClusterError
-from kubette.library.cluster_programs import ClusterPrograms, StrPath
+from kubette.library.cluster_programs import ClusterPrograms
 from kubette.machines import layout
+from kubette.stdx.files import StrPath
 
 if TYPE_CHECKING:
     from kubette.apimachinery.objects import Object

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from kubette.cluster.errors import ClusterError
 from kubette.machines import confinement, layout
+from kubette.stdx.files import StrPath
 
 if TYPE_CHECKING:
     from kubette.library.programs import Kubectl, Program, Started, Word
     from kubette.library.webhooks.endpoint import Endpoint
 
-StrPath = str | os.PathLike[str]
 
 WEBHOOK_PORT = 9443  # controller-runtime's default
 # Helm prefers these to KUBECONFIG, so the user's values would lead it to another cluster.

@@ -14,21 +14,20 @@ from kubette.cluster.provision import importing
 from kubette.rehearsal import as_page, report, request
 from kubette.rehearsal.report import Report
 from kubette.stdx import system_errors
-
-Paths = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
+from kubette.stdx.files import StrPath
 
 
 def rehearse(
     job: str,
-    from_: Paths,
+    from_: StrPath | Sequence[StrPath],
     *,
     nodes: Sequence[str] = (),
     at_once: int | None = None,
     zone: str = "",
     to: str = "",
-    over: Paths = (),
+    over: StrPath | Sequence[StrPath] = (),
     accept: Sequence[str] = (),
-    html: str | os.PathLike[str] = "",
+    html: StrPath = "",
     progress: Callable[[str], None] | None = None,
 ) -> Report:
     """Say whether an `upgrade`, a `drain`, an `outage` or a `restore` would work, as `kubette rehearse` does.
@@ -60,7 +59,7 @@ def rehearse(
     return found
 
 
-def write_page(found: Report, path: str | os.PathLike[str]) -> None:
+def write_page(found: Report, path: StrPath) -> None:
     try:
         Path(path).write_text(as_page.render(found), encoding="utf-8")
     except OSError as error:
@@ -77,7 +76,7 @@ def _check(job: str, given: set[str]) -> None:
         raise ConfigError("cannot rehearse an outage of both a zone and some nodes: name only one of them")
 
 
-def _paths(paths: Paths) -> list[str]:
+def _paths(paths: StrPath | Sequence[StrPath]) -> list[str]:
     listed = [paths] if isinstance(paths, str | os.PathLike) else paths
     return list(copy_settings.normalized([os.fspath(path) for path in listed]))
 

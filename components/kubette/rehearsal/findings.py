@@ -19,14 +19,17 @@ class Verdict(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One thing that goes wrong, or that could. `cause` and `change` are full sentences, and hold no secret."""
+    """One thing that would go wrong. Its `severity` is `fails`, `undecided` or `note`.
+
+    `subject` is the object, and `stage` the release or the wave. `cause` and `change` are sentences without secrets.
+    """
 
     severity: Severity
     rule: str  # such as `removed-flag`
     subject: str  # such as `deployment/shop/web` or `kube-apiserver/server1`
     cause: str
     change: str
-    stage: str = ""  # when it bites, such as `1.35` or `wave 3`
+    stage: str = ""  # when it bites, such as `1.35` or `zone a`
 
     @property
     def name(self) -> str:

@@ -34,10 +34,13 @@ class Wave:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """What a rehearsal has found. Each job fills in only the fields that apply to it.
+    """What a rehearsal has found, with the same fields as its JSON. Each job fills in those that apply to it.
 
-    `subject` is what was rehearsed, such as `The upgrade from 1.34 to 1.37`. `ready` has each workload's ready pods at
-    the start, and `changes` the objects that a restore would leave `lost`, `reverted` and `returned`.
+    `subject` says what was rehearsed, and `facts` what was read. `findings` and `accepted` are lists of `Finding`.
+    An upgrade has `steps`. A restore has `changes`, which lists the objects that are `lost`, `reverted` and `returned`.
+
+    A drain or an outage has each workload's `ready` pods at the start, and `waves`. A wave has `nodes`, `ends`,
+    `seconds` and `dips`. A dip has a `workload`, its ready pods `before`, at the `lowest` and `after`, and a `cause`.
     """
 
     subject: str

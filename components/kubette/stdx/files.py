@@ -4,6 +4,8 @@ import errno
 import os
 from pathlib import Path
 
+StrPath = str | os.PathLike[str]
+
 
 def is_unwritable_disk(error: BaseException) -> bool:
     """Return whether an error says that a disk is full or read-only. That is no bug, and needs no traceback."""

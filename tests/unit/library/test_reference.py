@@ -159,6 +159,10 @@ def settings(public: type) -> str:
 
 def section(public: type) -> Iterator[str]:
     (source,) = ast.parse(inspect.getsource(public)).body
+    if inspect.isfunction(public):
+        yield f"## kubette.{public.__name__}\n```python\n{signature(source)}\n```"
+        yield prose(source)
+        return
     yield f"## kubette.{public.__name__}\n{prose(source)}"
     if public in (kubette.ClusterConfig, kubette.MachineConfig):
         yield settings(public)
