@@ -29,7 +29,7 @@ def run(request: Request, tell: Callable[[str], None]) -> Report:
     lacking = wholeness.shortcomings(survey, found)
     facts = list(account.of_inputs(survey, now))
     if job == "restore":
-        report = restore.rehearse(survey, request["over"])
+        report = restore.rehearse(survey, request["over"], now)
     elif job == "upgrade":
         report = _upgrade(survey, request["to"], now)
     else:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from kubette.api import caveats
-from kubette.apimachinery import meta
+from kubette.apimachinery import meta, timestamps
 from kubette.importer import gaps, wholeness
 from kubette.importer.reading import inputs
 from kubette.importer.reading.contents import Contents, Entry
@@ -22,16 +22,18 @@ def of_unreadable(error: InputError) -> Report:
     return Report(_SUBJECT, [], [finding])
 
 
-def rehearse(backup: Survey, over: Sequence[str]) -> Report:
+def rehearse(backup: Survey, over: Sequence[str], now: float) -> Report:
     """Return the report, apart from the backup's own shortcomings. Raises InputError if `over` cannot be read."""
+    age = timestamps.human_duration(max(0.0, now - backup.taken_at))
+    subject = f"{_SUBJECT}, which is {age} old," if backup.taken_at else _SUBJECT
     findings = list(_limits(backup))
     if not over:
-        return Report(_SUBJECT, [], findings)
+        return Report(subject, [], findings)
     keys = [source.path for source in backup.contents.sources if source.description == _KEYS_ONLY]
     today = Survey(inputs.read([*over, *keys], backup.contents.release))
     found = _compare(today.contents, backup.contents)
     changes = {"lost": found.created, "reverted": found.changed, "returned": found.deleted}
-    return Report(_SUBJECT, [], [*findings, *_mismatches(backup, today)], changes=changes)
+    return Report(subject, [], [*findings, *_mismatches(backup, today)], changes=changes)
 
 
 def _limits(backup: Survey) -> Iterator[Finding]:

@@ -8,7 +8,6 @@ from typing import Protocol
 
 from kubette.cluster.errors import ClusterError
 from kubette.library import cluster as library
-from kubette.library import cluster_programs
 from kubette.library.programs import Program, Word
 from kubette.machines import layout
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -79,7 +78,7 @@ class Cluster(library.Cluster):
             if getattr(sys.modules.get(name), _CLIENTS_DEFAULT, None) == before:
                 setattr(sys.modules[name], _CLIENTS_DEFAULT, str(self.kubeconfig))
 
-    def _path(self, path: cluster_programs.StrPath) -> str:
+    def _path(self, path: StrPath) -> str:
         """A path that does not exist from the working directory is taken from pytest's root directory."""
         if os.path.exists(path) or not (self._project / path).exists():
             return os.fspath(path)

@@ -20,7 +20,6 @@ SILENCE_S = 10**8  # No node is lost, so none needs to send heartbeats.
 async def play(stage: Stage, nodes: Sequence[str], is_last: bool) -> Played:
     """Play one wave. If it hangs, give it up as an operator would, so that the night can go on."""
     witness = stage.witness
-    witness.begin_wave()
     # Whoever has cordoned a node before the night wants it to stay so.
     open_nodes = [name for name in nodes if not get_in(witness.nodes.get(name), "spec", "unschedulable")]
     await _cordon(stage, open_nodes, True)

@@ -20,7 +20,6 @@ _HEADLESS = Cause("no control plane", "Nothing replaces its pods.", "Spread its 
 async def play(stage: Stage, plane: ControlPlane, name: str, nodes: Sequence[str]) -> Played:
     witness = stage.witness
     tally = witness.tally
-    witness.begin_wave()
     tally.lose(set(nodes))
     moved = stage.by_workload(pod for one in tally.before for pod in tally.pods(one, State.LOST))
     moved = {workload: pod for workload, pod in moved.items() if workloads.is_serving(workload)}

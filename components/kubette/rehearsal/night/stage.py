@@ -1,6 +1,6 @@
 """Sets up a simulation with its witness, and lets it come to rest."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from kubette.api.copies import record
@@ -27,7 +27,7 @@ class Played:
 class Stage:
     """A simulation at rest. `ready` counts each workload's pods, and `scales` says whether nodes come by themselves."""
 
-    def __init__(self, survey: Survey, gaps: Gaps, silence_s: int) -> None:
+    def __init__(self, survey: Survey, gaps: Gaps, silence_s: int, tell: Callable[[str], None]) -> None:
         # A copy that lacks budgets would refuse every eviction. Here a finding says that instead.
         known = original.build(survey, [one for one in gaps.resources if one != record.BUDGETS])
         tally = workloads.Tally(survey, known)
@@ -36,7 +36,7 @@ class Stage:
         self.scales = doubts.has_autoscaler(survey)
         self.simulation = Simulation(survey, gaps, known, silence_s)
         self.client = self.simulation.client
-        self.witness = Witness(self.simulation, tally)
+        self.witness = Witness(self.simulation, tally, tell)
         # A snapshot may catch a rollout, or pods that are just starting.
         self.simulation.play(self.witness.wait_until(lambda: False))
         self.ready = {name: tally.count(name) for name in tally.workloads() if workloads.is_serving(name)}

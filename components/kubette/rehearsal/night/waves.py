@@ -24,10 +24,10 @@ _ZONE_LABELS = ("topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.i
 def rehearse_drain(survey: Survey, gaps: Gaps, names: Sequence[str], at_once: int, tell: Tell) -> Report:
     nodes = _checked(survey, names) or _in_order(survey)
     waves = [nodes[start : start + at_once] for start in range(0, len(nodes), at_once)]
-    stage = Stage(survey, gaps, drain.SILENCE_S)
+    stage = Stage(survey, gaps, drain.SILENCE_S, tell)
     played = []
     for number, wave in enumerate(waves, 1):
-        tell(f"wave {number} of {len(waves)}")
+        stage.witness.begin_wave(f"wave {number} of {len(waves)}")
         played.append(stage.simulation.play(drain.play(stage, wave, is_last=number == len(waves))))
     subject = f"Draining {nodes[0] if len(nodes) == 1 else counted(len(nodes), 'node')}"
     facts = [f"Each wave was cordoned, drained with {kubectl_drain.FLAGS}, and uncordoned."]
@@ -37,10 +37,10 @@ def rehearse_drain(survey: Survey, gaps: Gaps, names: Sequence[str], at_once: in
 def rehearse_outage(survey: Survey, gaps: Gaps, names: Sequence[str], zone: str, tell: Tell) -> Report:
     losses = _losses(survey, _checked(survey, names), zone)
     plane = control_plane.of(survey)
-    stage = Stage(survey, gaps, outage.SILENCE_S)
+    stage = Stage(survey, gaps, outage.SILENCE_S, tell)
     played = []
     for number, (name, nodes) in enumerate(losses.items(), 1):
-        tell(f"outage {number} of {len(losses)}")
+        stage.witness.begin_wave(f"outage {number} of {len(losses)}")
         played.append(stage.simulation.play_aside(functools.partial(outage.play, stage, plane, name, nodes)))
     loses_zones = not names and any(name.startswith("zone ") for name in losses)
     each = "any one zone" if loses_zones else "any one node"

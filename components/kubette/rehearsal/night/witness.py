@@ -23,6 +23,7 @@ from kubette.stdx.mappings import get_in
 
 # A controller's back-off is the longest timer that no pod sets for itself.
 _TIMERS_S_MAX = DEFAULT_BACKOFF.cap_s * 1.1
+_CHANGES_PER_MESSAGE = 500
 _DAY_S = 86400.0  # What takes longer than this does not help on the night.
 
 
@@ -33,7 +34,10 @@ class Witness:
     `busy_s` is the time that the waits have taken, each up to its last progress.
     """
 
-    def __init__(self, simulation: Simulation, tally: Tally) -> None:
+    def __init__(self, simulation: Simulation, tally: Tally, tell: Callable[[str], None]) -> None:
+        self._tell = tell
+        self._title = "letting the copy settle"
+        self._changes = 0
         self.tally = tally
         self.busy_s = 0.0
         self._progressed_at = 0.0
@@ -51,7 +55,10 @@ class Witness:
         simulation.listeners.append(self._hear)
         simulation.follow(self._informers)
 
-    def begin_wave(self) -> None:
+    def begin_wave(self, title: str) -> None:
+        self._title = title
+        self._changes = 0
+        self._tell(title)
         self.tally.begin_wave()
         self.busy_s = 0.0
         self.refusals = {}
@@ -112,6 +119,9 @@ class Witness:
         if self.tally.note(pod, is_gone):
             self.note_progress()
         self._stir()
+        self._changes += 1
+        if self._changes % _CHANGES_PER_MESSAGE == 0:
+            self._tell(f"{self._title}, after {self._changes:,} changes of pods")
 
     def _pod_gone(self, pod: k8s.Pod) -> None:
         self._pod_seen(pod, is_gone=True)
