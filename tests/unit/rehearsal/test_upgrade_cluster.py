@@ -57,6 +57,12 @@ def test_a_kubelet_may_be_three_releases_behind_the_next(tmp_path: Path) -> None
     assert "unsupported-skew:kubelet/cp2" in saved.stages("1.36.0", Severity.NOTE)
 
 
+def test_etcd_must_not_skip_a_minor_release(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path, "v1.36.0")
+    saved.container("Pod/etcd-cp2")["image"] = "registry.k8s.io/etcd:3.5.24-0"
+    assert saved.stages("1.37.0") == {"old-etcd:etcd/cp2": "1.37"}
+
+
 def test_releases_before_the_oldest_leave_the_verdict_open(tmp_path: Path) -> None:
     saved = SavedCluster(tmp_path, "v1.30.0", apiServer=extra_args(insecure_port="0"))
     for node in ("cp1", "cp2"):

@@ -7,6 +7,7 @@ from kubette.api import changes, version_skew
 from kubette.api.releases import Release
 from kubette.api.version_skew import Running
 from kubette.kubeadm.configuration import cluster_config
+from kubette.kubeadm.configuration.config import Cluster
 from kubette.kubeadm.control_plane import images
 from kubette.kubeadm.phases import runtime_checks
 from kubette.rehearsal.findings import Finding, Severity
@@ -52,6 +53,21 @@ def _running(inventory: Inventory) -> Iterator[Running]:
     proxy = inventory.kube_proxy()
     if proxy and (release := release_in(images.tag_of(proxy.image))):
         yield Running("kube-proxy", "nodes", release)
+
+
+def etcd_leaps(node: Node, cluster: Cluster, way: Sequence[Release]) -> Iterator[Finding]:
+    """Yield an upgrade that skips a minor release of etcd, which its upgrade policy forbids. kubeadm does not check."""
+    if "etcd" not in node.components:
+        return
+    running = _numbers(images.tag_of(node.components["etcd"].image))
+    for release in way:
+        pod = starts.manifest(stored.upgraded(cluster, release), node, "etcd")
+        wanted = _numbers(images.tag_of(pod.image)) if pod else running
+        if running and wanted > (running[0], running[1] + 1):
+            cause = f"kubeadm would take etcd on {node.name} from 3.{running[1]} to 3.{wanted[1]} in one step."
+            change = f"Upgrade etcd to 3.{running[1] + 1} first, with etcd.local.imageTag in {stored.NAME}."
+            yield Finding(Severity.FAILS, "old-etcd", f"etcd/{node.name}", cause, change, wording.line(release))
+        running = wanted
 
 
 def runtimes(inventory: Inventory, way: Sequence[Release]) -> Iterator[Finding]:

@@ -96,6 +96,7 @@ def _of_kubeadm(inventory: Inventory, cluster: Cluster, way: Sequence[Release]) 
     for node in inventory.nodes:
         yield from dropped.of_control_plane(node, cluster, way)
         yield from dropped.of_kubelet(inventory, node, way)
+        yield from nodes.etcd_leaps(node, cluster, way)
     for release in way:
         yield from dropped.of_proxy(inventory, cluster, release)
         yield from stored.outdated_gates(cluster, release)
