@@ -19,6 +19,7 @@ SCRIPTS = Path(__file__).parents[2] / "scripts"
         ("judge-controllers --stories 0", "must be at least 1"),
         ("judge-breakages nothing-*", "no breakage matches"),
         ("judge-copies replay /nonexistent", "has no recorded trial"),
+        ("judge-upgrades /nonexistent", "needs directories of consecutive releases"),
     ],
 )
 def test_an_empty_selection_is_refused(line: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:

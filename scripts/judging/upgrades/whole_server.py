@@ -36,6 +36,7 @@ class WholeServer(trials.Machine):
     def __init__(self, programs: dict[int, Path], servers: Path) -> None:
         super().__init__(programs)
         self._servers = servers
+        self._install(max(programs), "kubeadm")
         self.run(_RESET)
 
     def shell(self, script: str) -> list[str]:
@@ -51,9 +52,9 @@ class WholeServer(trials.Machine):
         if setup.habits and (helm := judges.find("helm")):
             self.run("install /dev/stdin /usr/local/bin/helm", Path(helm).read_bytes())
         self._install(setup.start, "kubeadm", "kubelet", "kubectl")
-        self.run(
-            f"kubeadm init --config {CONFIGURATION} && systemctl enable pod-network && systemctl restart pod-network"
-        )
+        # Before 1.32, the preflight of init needs crictl, which the servers lack.
+        self.run(f"kubeadm init --config {CONFIGURATION} --skip-phases=preflight")
+        self.run("systemctl enable pod-network && systemctl restart pod-network")
         self._wait_healthy()
         if setup.edited_flags or setup.edited_fields or setup.moves_etcd:
             self.edit(setup)
