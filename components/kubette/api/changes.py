@@ -51,6 +51,7 @@ EVICTION_NAMES_INVALID_BUDGET = Change(37)  # The refusal has the budget among i
 
 # These are changes of the controller manager and the scheduler.
 JOB_AWAITS_ITS_PODS = Change(31)  # A Job is complete or failed only when its pods have ended.
+REFUSES_CLOUD_VOLUME_LIMITS = Change(31)  # The scheduler's file may not name plugins such as EBSLimits.
 LONGER_NODE_GRACE_PERIOD = Change(32)  # A node may miss five status updates (kubernetes/kubernetes#126287).
 SCHEDULER_READS_ATTACHMENTS = Change(32)  # The scheduler may read VolumeAttachments.
 ENDPOINTS_NAME_THEIR_MANAGER = Change(33)  # Endpoints get the label managed-by.

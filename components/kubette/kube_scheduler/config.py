@@ -90,6 +90,7 @@ def of_document(document: Object, features: feature_gates.FeatureGates) -> Confi
         if name in policies:
             raise ShapeError(f'profiles[{index}].schedulerName: Duplicate value: "{name}"')
         _refuse_placements(given, f"profiles[{index}].")
+        _refuse_removed_plugins(given, f"profiles[{index}]")
         arguments = _arguments(given.get("pluginConfig", []), f"profiles[{index}].pluginConfig", features)
         if ignored:
             arguments.setdefault("NodeResourcesFit", {})["ignoredResources"] = ignored
@@ -110,6 +111,22 @@ def _refuse_placements(fields: Object, prefix: str) -> None:
         raise ShapeError(
             f"{prefix}{name}: Forbidden: {name} requires TopologyAwareWorkloadScheduling feature gate to be enabled"
         )
+
+
+def _refuse_removed_plugins(profile: Object, path: str) -> None:
+    if not changes.REFUSES_CLOUD_VOLUME_LIMITS.is_in(version.minor()):
+        return
+    lists = {
+        f"plugins.{point}.enabled": change.get("enabled", ()) for point, change in profile.get("plugins", {}).items()
+    }
+    lists["pluginConfig"] = profile.get("pluginConfig", ())
+    for field, plugins in lists.items():
+        for index, plugin in enumerate(plugins):
+            if plugin["name"] in profiles.CLOUD_VOLUME_LIMITS:
+                raise ShapeError(
+                    f'{path}.{field}[{index}]: Invalid value: "{plugin["name"]}": was invalid in version "v1" '
+                    f'(KubeSchedulerConfiguration is version "{API_VERSION}")'
+                )
 
 
 def _check_extenders(extenders: list[Object]) -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from kubette.api.changes import NODE_NAME_FILTERS_FIRST
+from kubette.api.changes import NODE_NAME_FILTERS_FIRST, REFUSES_CLOUD_VOLUME_LIMITS
 from kubette.api.releases import Release
 from kubette.apimachinery.objects import Object
 from kubette.component_base.feature_gates import FeatureGates
@@ -70,8 +70,8 @@ _LATER_POINTS = (
     (RESIZES, (*_FILTERS, "bind"), range(38, _NO_END)),
     ("DefaultPreemption", ("reserve",), range(38, _NO_END)),
 )
-# Until 1.31, these counted the volumes of the clouds' in-tree drivers. No node here has such a volume.
-_CLOUD_VOLUME_LIMITS = ("AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits")
+# Until 1.30, these counted the volumes of the clouds' in-tree drivers. No node here has such a volume.
+CLOUD_VOLUME_LIMITS = ("AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits")
 _WEIGHTS = {
     "TaintToleration": 3,
     "NodeAffinity": 2,
@@ -130,8 +130,8 @@ def build(
     for name, points, minors in _LATER_POINTS:
         if release.minor in minors:
             points_of[name] = points_of.get(name, ()) + points
-    if (release.major, release.minor) < (1, 32):
-        points_of |= dict.fromkeys(_CLOUD_VOLUME_LIMITS, _FILTERS)
+    if not REFUSES_CLOUD_VOLUME_LIMITS.is_in(release.minor):
+        points_of |= dict.fromkeys(CLOUD_VOLUME_LIMITS, _FILTERS)
     changes = entry.get("plugins", {})
     for point, change in changes.items():
         # Upstream resolves multiPoint for each point in turn, so its error names the first.

@@ -107,13 +107,16 @@ def test_the_file_sets_the_connection_and_whatever_flags_leave_of_the_election(t
     assert (parsed.leader_elect_resource_name, parsed.leader_elect_resource_namespace) == ("flag", "file")
 
 
-def test_the_plugins_for_cloud_volumes_stop_a_scheduler_from_1_32_on(tmp_path, monkeypatch):
+@pytest.mark.parametrize(
+    "profile", ["plugins: {filter: {enabled: [{name: EBSLimits}]}}", "pluginConfig: [{name: EBSLimits}]"]
+)
+def test_the_plugins_for_cloud_volumes_stop_a_scheduler_from_1_31_on(tmp_path, monkeypatch, profile):
     file = tmp_path / "config.yaml"
-    file.write_text(HEAD + "profiles: [{plugins: {filter: {enabled: [{name: EBSLimits}, {name: GCEPDLimits}]}}}]")
-    monkeypatch.setenv(version.VARIABLE, "v1.31.4")
+    file.write_text(f"{HEAD}profiles: [{{{profile}}}]")
+    monkeypatch.setenv(version.VARIABLE, "v1.30.3")
     load(file)
-    monkeypatch.setenv(version.VARIABLE, "v1.32.3")
-    with pytest.raises(StartupError, match='FilterPlugin "EBSLimits" does not exist'):
+    monkeypatch.setenv(version.VARIABLE, "v1.31.4")
+    with pytest.raises(StartupError, match='"EBSLimits": was invalid in version "v1"'):
         load(file)
 
 

@@ -132,7 +132,7 @@ def test_a_saved_directory_is_matched_by_its_address(tmp_path: Path) -> None:
             "config",
             "{apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration, "
             "profiles: [{plugins: {filter: {enabled: [{name: EBSLimits}]}}}]}",
-            "1.32",
+            "1.31",
         ),
     ],
 )
