@@ -39,7 +39,8 @@ def _of_other(job: str, one: Shortcoming) -> Severity | None:
         return None
     if one.rule == "no-budgets" and job == "outage":  # A lost node asks no budget.
         return None
-    is_harmless = one.rule in _HARMLESS_TO_PODS or one.subject in ("configmaps", "events", "secrets")
+    is_of_data = one.rule != "missing-resources" and one.subject in ("configmaps", "events", "secrets")
+    is_harmless = is_of_data or one.rule in _HARMLESS_TO_PODS
     return Severity.NOTE if is_harmless else Severity.UNDECIDED
 
 

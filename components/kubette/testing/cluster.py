@@ -11,6 +11,7 @@ from kubette.library import cluster as library
 from kubette.library.programs import Program, Word
 from kubette.machines import layout
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.files import StrPath
 
 # The official client and its asynchronous twin read KUBECONFIG only once, when they are imported.
 _CLIENT_MODULES = ("kubernetes.config.kube_config", "kubernetes_asyncio.config.kube_config")
