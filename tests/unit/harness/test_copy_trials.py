@@ -2,7 +2,7 @@
 
 import pytest
 
-from judging.copies import outcomes, records, replaying, trials
+from judging.copies import nights, outcomes, records, replaying, trials
 from judging.copies.manifests import Fault
 from judging.copies.outcomes import Outcome, View
 from judging.copies.trials import Action
@@ -11,6 +11,7 @@ HARDWARE = trials.Hardware("server1", ("server2", "server3", "server4"), cpu_mil
 DRAIN = Action(["server2"])
 LOSS = Action(["server2"], zone="b")
 HELD = Outcome(False, ["shop/web"], 1, {"web": 2})
+NIGHT = nights.Night(["server2"], [], [nights.KNOWN], [])
 
 
 def pod(app, node="server2", ready=True, owner="ReplicaSet", waiting=None, **metadata):
@@ -20,7 +21,7 @@ def pod(app, node="server2", ready=True, owner="ReplicaSet", waiting=None, **met
     metadata |= {"name": app, "namespace": "shop", "uid": app, "labels": {"app": app}}
     return {
         "kind": "Pod",
-        "metadata": {**metadata, "ownerReferences": [{"kind": owner, "uid": f"owner of {app}"}]},
+        "metadata": {**metadata, "ownerReferences": [{"kind": owner, "name": f"{app}-5d8f", "uid": f"owner of {app}"}]},
         "spec": {"nodeName": node},
         "status": {"conditions": conditions, "containerStatuses": [{"state": {"waiting": {"reason": waiting}}}]},
     }
@@ -97,7 +98,7 @@ def test_a_false_pass_is_a_difference_towards_hope(copy: Outcome, agrees: bool, 
 
 
 def test_the_copies_pass_with_28_of_30_and_no_silent_false_pass() -> None:
-    record = records.Record(1, DRAIN, {}, HELD)
+    record = records.Record(1, DRAIN, {}, HELD, NIGHT)
     right = [replaying.Replay(record, HELD)] * 28
     failed = replaying.Replay(record, None)
     hopeful = Outcome(True, [], 0, {})
@@ -107,9 +108,34 @@ def test_the_copies_pass_with_28_of_30_and_no_silent_false_pass() -> None:
 
 
 def test_only_finished_trials_count_as_recorded(tmp_path) -> None:
-    record = records.Record(4, LOSS, {"typo": Fault.CANNOT_PULL}, HELD)
+    record = records.Record(4, LOSS, {"typo": Fault.CANNOT_PULL}, HELD, NIGHT)
     for name in ("4", "5.partial", "6.discarded"):
         (tmp_path / name).mkdir()
         records.save(record, tmp_path / name)
     assert records.recorded_seeds(tmp_path) == [4]
     assert records.load(tmp_path / "4") == record
+
+
+def test_a_workload_reaches_zero_if_no_pod_of_it_serves_for_a_moment() -> None:
+    def replacement(app):
+        made = pod(app, node="server3")
+        made["metadata"]["uid"] = "new"
+        return {"type": "ADDED", "object": made}
+
+    def evicted(app):
+        return {"type": "MODIFIED", "object": pod(app, deletionTimestamp="now")}
+
+    before = [pod("early"), pod("late"), pod("crashing"), pod("unready", ready=False), pod("batch", owner="Job")]
+    events = [replacement("early"), *map(evicted, ("early", "late", "crashing", "batch")), replacement("late")]
+    faults = {"crashing": Fault.CRASHES}
+    assert nights.reaching_zero(before, events, [], faults) == {"deployment/shop/late"}
+    assert nights.reaching_zero(before, [], ["server2"], faults) == {"deployment/shop/early", "deployment/shop/late"}
+
+
+def test_a_rehearsal_agrees_only_with_the_same_verdict_and_the_same_workloads() -> None:
+    hanging = nights.Night(["server2"], ["server2"], [], [])
+    assert nights.mark(NIGHT, "works", [nights.KNOWN]) == nights.AGREES
+    assert nights.mark(NIGHT, "works", []) == nights.DIFFERENT
+    assert nights.mark(NIGHT, "fails", [nights.KNOWN]) == nights.DIFFERENT
+    assert nights.mark(hanging, "works", []) == nights.FALSE_PASS
+    assert nights.mark(hanging, "undecided", []) == nights.UNDECIDED
