@@ -1,6 +1,5 @@
 """The first of the reference servers, on which a trial is a whole upgrade."""
 
-import contextlib
 import shlex
 import time
 from pathlib import Path
@@ -14,16 +13,16 @@ from judging.upgrades.trials import CONFIGURATION, Failure
 from reference_servers import fleet
 
 _SETTLING_S = 20  # A component that starts has time to end again.
-_READY_S_MAX = 120
+_READY_S_MAX = 240
 _RESET = f"""
 kubeadm reset --force
 rm -rf /etc/kubernetes/* /var/lib/kubelet/*.yaml {trials.MOVED_ETCD_DATA} /root/chart /root/etcd.db
 """
-_IS_HEALTHY = f"""set -e
+_IS_HEALTHY = f"""set -ex
 systemctl is-active kubelet
 kubectl get node {NODE} -o jsonpath={{.status.nodeInfo.kubeletVersion}} | grep -Fx "$(kubeadm version -o short)"
-kubectl wait node/{NODE} --for=condition=Ready --timeout=1s
-kubectl -n kube-system wait pods --field-selector=spec.nodeName={NODE} --for=condition=Ready --timeout=1s \
+kubectl wait node/{NODE} --for=condition=Ready --timeout=20s
+kubectl -n kube-system wait pods --field-selector=spec.nodeName={NODE} --for=condition=Ready --timeout=20s \
   -l 'k8s-app notin (kube-dns), !job-name'
 kubectl -n kube-system get pods --field-selector=spec.nodeName={NODE} -l k8s-app=kube-proxy -o yaml |
   grep -F "kube-proxy:$(kubeadm version -o short)"
@@ -82,10 +81,12 @@ class WholeServer(trials.Machine):
 
     def _wait_healthy(self) -> None:
         deadline = time.monotonic() + _READY_S_MAX
-        while time.monotonic() < deadline:
-            with contextlib.suppress(Failure):
+        while True:
+            try:
                 self.run(_IS_HEALTHY)
                 return
-            time.sleep(3)
-        logs = "journalctl -u kubelet -o cat --since -2min; tail -q -n 1 /var/log/pods/kube-system_kube-*/*/*.log"
-        raise Failure(f"the node is not healthy: {trials.last_words(self.run(f'{logs}; true'))}")
+            except Failure as failure:
+                if time.monotonic() > deadline:
+                    log = trials.last_words(self.run("journalctl -u kubelet -o cat --since -1min"))
+                    raise Failure(f"the node is not healthy: {failure}; the kubelet says: {log}") from None
+            time.sleep(5)
