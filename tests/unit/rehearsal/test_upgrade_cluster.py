@@ -233,3 +233,25 @@ def test_the_printed_command_collects_no_credentials(tmp_path: Path) -> None:
     subprocess.run(["bash", "-c", command], cwd=tmp_path, check=True)
     with tarfile.open(tmp_path / "node.tar.gz") as archive:
         assert {name.removeprefix("./etc/kubernetes/") for name in archive.getnames()} == set(wanted)
+
+
+def test_a_providers_cluster_is_checked_by_its_nodes(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path, "v1.34.3")
+    saved.remove("Pod/", "ConfigMap/", "Node/cp")
+    saved.info("w1").update(kubeletVersion="v1.34.3-eks-1", kernelVersion="5.10.0")
+    saved.archives["w1"] = {"etc/default/kubelet": "", "var/lib/kubelet/config.yaml": "failCgroupV1: false"}
+    assert {one.severity for one in saved.rehearse("1.35.0").findings} == {Severity.NOTE}
+    assert "unseen:control-plane" in saved.findings("1.35.0")
+    saved.remove("Node/")
+    with pytest.raises(InputError, match="do not show the cluster's release"):
+        saved.rehearse("1.35.0")
+
+
+def test_an_external_etcd_is_left_alone(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path)
+    saved.container("Pod/etcd-cp1")["command"].append("--quota-backend-bytes=1")
+    files = {"caFile": "etcd/ca.crt", "certFile": "apiserver-etcd-client.crt", "keyFile": "apiserver-etcd-client.key"}
+    external = {key: f"/etc/kubernetes/pki/{name}" for key, name in files.items()}
+    saved.kubeadm["etcd"] = {"external": external | {"endpoints": ["https://127.0.0.1:2379"]}}
+    assert saved.stages("1.34.0") == {}
+    assert "unseen:etcd" in saved.findings("1.34.0")

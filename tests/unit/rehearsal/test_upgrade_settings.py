@@ -270,3 +270,13 @@ def test_without_kubeadm_each_component_keeps_its_settings(tmp_path: Path) -> No
     }
     assert list(saved.stages("1.33.0", Severity.UNDECIDED)) == ["unseen:kubelet/w1/config"]
     assert "kubeadm" not in " ".join(saved.rehearse("1.33.0").steps)
+
+
+def test_an_error_without_a_setting_is_named_by_its_words(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path)
+    saved.remove("ConfigMap/kubeadm-config", "Pod/")
+    saved.archives["cp1"] = {
+        "etc/systemd/system/kube-apiserver.service": "[Service]\nExecStart=/kube-apiserver",
+        FLAGS_FILE: "A=b",
+    }
+    assert "refused-setting:kube-apiserver/cp1/etcd-servers-must-be-specified" in saved.findings("1.34.0")
