@@ -15,7 +15,7 @@ from harness.documents import github_action
 from harness.processes.eventually import eventually
 from harness.samples import nights
 from harness.samples.nights import command, found
-from harness.samples.originals import pod_spec
+from harness.samples.originals import Original, pod_spec
 
 DOWN = "down:deployment/default/single"
 
@@ -131,3 +131,12 @@ def test_the_action_fails_with_the_verdict_and_puts_the_report_into_the_summary(
     )
     mixed = github_action.run(tmp_path, Path(sys.prefix), os.environ, rehearse="drain", args="--workers 1")
     assert "cannot be combined" in mixed.stdout
+
+
+def test_helms_releases_are_a_doubt_only_if_the_dump_may_have_left_them_out(tmp_path) -> None:
+    original = Original("v1.31.2")
+    original.node("a")
+    partial = kubette.rehearse("upgrade", original.write(tmp_path / "partial.json"))
+    assert "unseen:helm" in found(partial, "undecided")
+    whole = kubette.rehearse("upgrade", nights.dumped(original, tmp_path / "whole.json"))
+    assert "unseen:helm" not in found(whole, "undecided", "note")

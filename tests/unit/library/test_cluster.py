@@ -100,7 +100,7 @@ def test_every_refusal_is_a_cluster_error_that_names_its_cause():
 
 
 def test_one_class_catches_every_error_and_the_former_classes_still_do():
-    for name in kubette.__all__:
+    for name in set(kubette.__all__) - {"rehearse"}:
         assert issubclass(getattr(kubette, name), kubette.KubetteError) == name.endswith("Error"), name
     cluster = stopped("a")
     failures = {

@@ -10,7 +10,7 @@ _PATH = re.compile(
     r"|(^|/)(kubelet\.service|kubeadm-flags\.env|kubelet\.conf|pki/(etcd/)?[\w-]+\.crt)$"
     r"|(^|/)manifests/(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)\.yaml$"
 )
-_COMPONENT_CONFIGURATION = re.compile(rb"""apiVersion["']?: *["']?(kubeadm|\w+\.config)\.k8s\.io/""")
+_COMPONENT_CONFIGURATION = re.compile(rb"""apiVersion["']?: *["']?(kubeadm|audit|\w+\.config)\.k8s\.io/""")
 # What kubeadm keeps from before an upgrade, which includes etcd's data, and the volumes of the node's pods.
 _IGNORED = re.compile(r"(^|/)(tmp/kubeadm-[\w-]+|pods/[0-9a-f-]{32,36}/(volumes|volume-subpaths))/")
 _PRIVATE_KEY = re.compile(rb"(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(-----END [A-Z ]*-----\s*|\Z)")

@@ -46,9 +46,9 @@ def of_helm(survey: Survey, start: Release, target: Release) -> Iterator[Finding
                 yield from _of_release(obj, start, target)
     contents = survey.contents
     is_unread = any(f"/{_HELM_PREFIX}" in one.name for one in contents.left_out)
-    if is_unread or not (contents.is_whole or survey.entries("secrets")):
+    if is_unread or not (contents.is_whole or survey.entries("secrets") or "secrets" in contents.listed):
         removals = [releases.OLDEST_MINOR, *(kind.until for kind in kinds.KINDS)]
-        could_decide = is_unread and any(start.minor < minor <= target.minor for minor in removals)
+        could_decide = any(start.minor < minor <= target.minor for minor in removals)
         cause = "Helm's releases were not checked, because the inputs have no readable Secrets of them."
         change = "Pass the encryption configuration with another --from."
         if not is_unread:
