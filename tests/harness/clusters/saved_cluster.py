@@ -90,7 +90,8 @@ class SavedCluster:
         for key in stored.keys() & self.objects.keys():
             self.objects[key]["data"] = {name: go_yaml.dump(document) for name, document in stored[key].items()}
         dump = self._directory / "cluster.json"
-        dump.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": list(self.objects.values())}))
+        listing = {"apiVersion": "v1", "kind": "List", "items": list(self.objects.values())}
+        dump.write_text(json.dumps(listing) + json.dumps({"listed": "secrets", "exitCode": 0}))
         paths = [dump, *map(self._pack, self.archives), *other_inputs]
         return plan.rehearse(Survey(inputs.read([str(path) for path in paths])), releases.parse(target), NOW)
 

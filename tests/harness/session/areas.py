@@ -89,7 +89,7 @@ SOURCES = {
     "machines": "init/ kernel/ machines/ systemd/",
     "lifecycle": "cli/ cluster/ machines/host/ machines/supervision/ tools/snapshots/ tools/swap/ manifests/",
     "library": "__init__.py py.typed library/ testing/ tools/checkpoints/ go/ cli/spawn cli/temporary cli/report",
-    "copies": "importer/ rehearsal/ */rehears */copies/ kubelet/hollow/ */copy_ cluster/provision/importing systemd/copy/",
+    "copies": "importer/ *rehears */copies/ kubelet/hollow/ */copy_ cluster/provision/importing systemd/copy/",
     "explorer": "explorer/ cli/explore testing/explor tools/chaos/clients/",
     "faults": "tools/chaos/ tools/check/ machines/go_clock/ machines/tracing/ cli/chaos cli/check.py cli/clock",
     "tools": "tools/ cli/doctor cli/lab",
