@@ -90,6 +90,7 @@ class Original:
     def add(self, api_version, kind, name, namespace="default", owner=None, metadata=None, **fields):
         uid = str(uuid.uuid5(uuid.NAMESPACE_URL, f"{kind}/{namespace}/{name}"))
         known = {"name": name, "uid": uid, "creationTimestamp": ago(DAY_S), "generation": 1, **(metadata or {})}
+        known["resourceVersion"] = "1"
         if namespace:
             known["namespace"] = namespace
         if owner:

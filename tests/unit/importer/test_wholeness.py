@@ -224,3 +224,18 @@ def test_another_programs_sqlite_is_no_moment(tmp_path: Path) -> None:
     other.close()
     assert rules(tmp_path, files.tar({"notes.db": content, "dump": dump()})) == []
     assert "has no table of kine" in files.refusal(tmp_path, content)
+
+
+def test_objects_that_never_had_an_original_lack_no_budgets(tmp_path: Path) -> None:
+    def rules(*objects: Object) -> list[str]:
+        (tmp_path / "objects.json").write_bytes(as_json({"apiVersion": "v1", "kind": "List", "items": objects}))
+        survey = Survey(inputs.read([str(tmp_path / "objects.json")]))
+        return [one.rule for one in wholeness.shortcomings(survey, gaps.find(survey))]
+
+    def written(kind: str, **metadata: str) -> Object:
+        return {"apiVersion": "v1", "kind": kind, "metadata": {"name": "a", **metadata}}
+
+    assert rules(written("Node"), written("Namespace")) == []
+    assert "no-budgets" in rules(written("Namespace"))
+    assert rules(written("Node", uid="1")) == ["no-secrets", "no-pods", "missing-resources"]
+    assert "no-budgets" in rules(written("Node", uid="1", resourceVersion="7"))

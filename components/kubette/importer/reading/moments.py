@@ -5,7 +5,7 @@ other, which `merging` notices. Manifests say what someone once wanted, and not 
 only if there is no moment at all, and otherwise configuration.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -58,7 +58,26 @@ def choose(inputs: Sequence[Gathered]) -> Moment:
         if not has_archive:
             _add_texts(moment, source, gathered.dumps if names else gathered.manifests)
         _add_configuration(moment, source, [*gathered.configuration, *(gathered.manifests if names else ())])
+    if not any(gathered.databases or gathered.archives for gathered in inputs):
+        moment.listed.update(_complete_by_hand(inputs))
     return moment
+
+
+def _complete_by_hand(inputs: Sequence[Gathered]) -> Iterable[str]:
+    """Return the resources of which nothing can be missing, because the objects have no original.
+
+    Manifests with Nodes describe a cluster that somebody has made up. Without Nodes, they may be what is left of a
+    backup. Objects with a uid, but without the resourceVersion that every API server gives, may be an edited excerpt.
+    That is not whole, but its author has chosen its budgets.
+    """
+    dumps = [text.dump for gathered in inputs for text in gathered.dumps]
+    if not dumps:
+        manifests = [text.dump for gathered in inputs for text in gathered.manifests]
+        has_nodes = any(one.kind == "Node" for dump in manifests for one in dump.objects)
+        return _RESOURCE_OF_LIST.values() if has_nodes else ()
+    has_versions = any(b'"resourceVersion"' in one.value for dump in dumps for one in dump.objects)
+    says_what_it_has = any(dump.listed or dump.list_kinds - {"List"} for dump in dumps)
+    return () if has_versions or says_what_it_has else (record.BUDGETS,)
 
 
 def _names(inputs: Sequence[Gathered]) -> list[str]:
