@@ -125,6 +125,15 @@ def test_a_pod_that_needs_an_hour_to_start_is_slow_and_not_stuck(drain) -> None:
     assert 7200 < wave.seconds < 7300
 
 
+def test_a_refusal_that_has_passed_is_not_the_cause(drain) -> None:
+    original = nights.cluster("a b")
+    original.deployment("web", ["a"], spec={"containers": [container(envFrom=[{"secretRef": {"name": "gone"}}])]})
+    original.add("v1", "ResourceQuota", "pods", spec={"hard": {"pods": "1"}})  # The old pod counts until it has gone.
+    assert dips(drain(original, nodes=["a"]).waves[0]) == {"web": (1, 0, 0, "pods that fail")}
+    original.named("ResourceQuota", "pods")["spec"]["hard"]["pods"] = "0"
+    assert dips(drain(original, nodes=["a"]).waves[0]) == {"web": (1, 0, 0, "a quota")}
+
+
 def test_a_replacement_gets_its_volumes_on_the_new_node(drain) -> None:
     original = nights.cluster("a b")
     original.volume("data", "a")

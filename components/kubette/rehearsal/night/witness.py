@@ -30,7 +30,7 @@ _DAY_S = 86400.0  # What takes longer than this does not help on the night.
 class Witness:
     """What has happened in the current wave.
 
-    `refusals` has the last reason why a workload could not create a pod, and `preempted` those that have lost one.
+    `refusals` says why a workload could not create its latest pod, and `preempted` those that have lost one.
     `busy_s` is the time that the waits have taken, each up to its last progress.
     """
 
@@ -49,7 +49,7 @@ class Witness:
         self.pods = self._informers.informer(resources.PODS, indexers={"node": by_node})
         self.nodes = self._informers.informer(resources.NODES)
         self.budgets = self._informers.informer(resources.PODDISRUPTIONBUDGETS, indexers={"namespace": by_namespace})
-        self.pods.add_handler(Handler(self._pod_seen, lambda _, new: self._pod_seen(new), self._pod_gone))
+        self.pods.add_handler(Handler(self._pod_added, lambda _, new: self._pod_seen(new), self._pod_gone))
         self.nodes.add_handler(Handler(on_update=self._node_updated))
         self.budgets.on_change(lambda _: self._stir())
         simulation.listeners.append(self._hear)
@@ -111,6 +111,10 @@ class Witness:
             for pod in self.tally.pods(workload, State.LOST):
                 delays += (one.get("tolerationSeconds") or 0 for one in pod["spec"].get("tolerations") or ())
         return max(delay_s for delay_s in delays if delay_s <= _DAY_S)
+
+    def _pod_added(self, pod: k8s.Pod) -> None:
+        self.refusals.pop(self.tally.workload_of(pod), None)
+        self._pod_seen(pod)
 
     def _pod_seen(self, pod: k8s.Pod, is_gone: bool = False) -> None:
         for condition in get_in(pod, "status", "conditions") or ():
