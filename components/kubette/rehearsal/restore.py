@@ -14,7 +14,6 @@ from kubette.rehearsal.report import Report
 from kubette.tools.snapshots import loss
 
 _SUBJECT = "A restore from this backup"
-_KEYS_ONLY = "an encryption configuration"
 
 
 def of_unreadable(error: InputError) -> Report:
@@ -29,8 +28,7 @@ def rehearse(backup: Survey, over: Sequence[str], now: float) -> Report:
     findings = list(_limits(backup))
     if not over:
         return Report(subject, [], findings)
-    keys = [source.path for source in backup.contents.sources if source.description == _KEYS_ONLY]
-    today = Survey(inputs.read([*over, *keys], backup.contents.release))
+    today = Survey(inputs.read(over, backup.contents.release, known_keys=backup.contents.keys))
     found = _compare(today.contents, backup.contents)
     changes = {"lost": found.created, "reverted": found.changed, "returned": found.deleted}
     return Report(subject, [], [*findings, *_mismatches(backup, today)], changes=changes)

@@ -48,9 +48,8 @@ def _of_restore(one: Shortcoming, contents: Contents) -> Severity:
     if one.rule in ("unserved", "foreign-objects"):  # The backup has them, although a copy cannot.
         return Severity.NOTE
     if one.rule == "undecrypted":
-        has_keys = any("encryption configuration" in source.description for source in contents.sources)
         details = [each.detail for each in contents.left_out if each.cause is Cause.UNDECRYPTED]
-        is_wrong_key = has_keys and not all(detail.startswith(KMS_KEY) for detail in details)
+        is_wrong_key = contents.keys and not all(detail.startswith(KMS_KEY) for detail in details)
         return Severity.FAILS if is_wrong_key else Severity.UNDECIDED
     return (
         Severity.UNDECIDED if one.rule in ("unverified-database", "unknown-outcome", "missing-log") else Severity.FAILS

@@ -13,6 +13,7 @@ import pytest
 import kubette
 from harness.documents import github_action
 from harness.processes.eventually import eventually
+from harness.samples import cluster_files as files
 from harness.samples import nights
 from harness.samples.nights import command, found
 from harness.samples.originals import Original, pod_spec
@@ -100,6 +101,20 @@ def test_a_restore_lists_what_it_would_change_without_a_secrets_values(tmp_path)
     original.named("Namespace", "kube-system")["metadata"]["uid"] = "another"
     other = kubette.rehearse("restore", backup, over=nights.dumped(original, today))
     assert set(found(other, "fails")) == {"other-cluster:backup"}
+
+
+def test_the_backups_key_opens_the_later_snapshot_too_even_if_it_comes_through_a_pipe(tmp_path) -> None:
+    for file, name in (("yesterday.db", "old"), ("today.db", "new")):
+        sealed = files.encrypted("aescbc", f"/registry/secrets/shop/{name}", json.dumps(files.secret(name)).encode())
+        (tmp_path / file).write_bytes(files.snapshot([("/registry/minions/n", files.node("n")), sealed]))
+    words = ["restore", "--from=yesterday.db", "--over=today.db", "-o", "json"]
+    opened = command(*words, "--from=-", cwd=tmp_path, input=files.configuration("aescbc").decode())
+    assert opened.returncode == 0, opened.stderr
+    changes = {"lost": ["secrets shop/new"], "reverted": [], "returned": ["secrets shop/old"]}
+    assert json.loads(opened.stdout)["changes"] == changes
+    wrong_key = files.configuration("aescbc", b"x" * 32).decode()
+    assert command(*words, "--from=-", cwd=tmp_path, input=wrong_key).returncode == 1
+    assert command(*words, cwd=tmp_path).returncode == 2
 
 
 def test_a_backup_that_is_cut_off_or_partial_would_not_restore(dump) -> None:

@@ -1,5 +1,6 @@
 """Makes the files in which people bring a cluster: snapshots, dumps and archives."""
 
+import asyncio
 import base64
 import hashlib
 import io
@@ -21,9 +22,12 @@ from kubette.etcd_api import kv_pb2
 from kubette.importer.reading import inputs
 from kubette.importer.reading.contents import Contents
 from kubette.importer.reading.errors import InputError
+from kubette.kube_apiserver.encryption import transformers
 
 Object = dict[str, Any]
 CREATED = "2024-05-06T07:08:09Z"
+KEY = b"k" * 32
+CIPHERS = {"aescbc": transformers.AesCbc, "aesgcm": transformers.AesGcm, "secretbox": transformers.Secretbox}
 _KINE_SCHEMA = """
     PRAGMA journal_mode = WAL;
     PRAGMA synchronous = OFF;
@@ -92,6 +96,18 @@ def database(writes: Iterable[tuple[str, Object | bytes | None]]) -> bytes:
 def snapshot(writes: Iterable[tuple[str, Object | bytes | None]]) -> bytes:
     content = database(writes)
     return content + hashlib.sha256(content).digest()
+
+
+def configuration(provider: str, key: bytes = KEY) -> bytes:
+    keys = [{"name": "one", "secret": base64.b64encode(key).decode()}]
+    kms = {"apiVersion": "v2", "name": "vault", "endpoint": "unix:///nonexistent"}
+    rule = {"resources": ["secrets"], "providers": [{"kms": kms}, {provider: {"keys": keys}}]}
+    return as_json({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": [rule]})
+
+
+def encrypted(provider: str, key: str, plain: bytes) -> tuple[str, bytes]:
+    sealed = asyncio.run(CIPHERS[provider](KEY).to_storage(plain, transformers.Place(key.encode(), "")))
+    return key, f"k8s:enc:{provider}:v1:one:".encode() + sealed
 
 
 def tar(files: Mapping[str, bytes]) -> bytes:

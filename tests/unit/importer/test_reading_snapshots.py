@@ -1,7 +1,5 @@
 """An etcd snapshot gives its live objects, decrypted where a key fits, and a damaged one is refused."""
 
-import asyncio
-import base64
 import functools
 import gzip
 import hashlib
@@ -12,29 +10,26 @@ from pathlib import Path
 import pytest
 
 from harness.samples import cluster_files as files
-from harness.samples.cluster_files import as_json, names, pod, read, real, refusal, secret, snapshot
+from harness.samples.cluster_files import (
+    CIPHERS,
+    as_json,
+    configuration,
+    encrypted,
+    names,
+    pod,
+    read,
+    real,
+    refusal,
+    secret,
+    snapshot,
+)
 from kubette.apimachinery import protobuf_encoding
 from kubette.importer.reading import database, inputs
 from kubette.importer.reading.contents import Cause, Defect, LeftOut
-from kubette.kube_apiserver.encryption import transformers
 from kubette.stdx import fnv
 
 POD = ("/registry/pods/shop/a", pod("a"))
 SNAPSHOT = snapshot([POD])
-KEY = b"k" * 32
-CIPHERS = {"aescbc": transformers.AesCbc, "aesgcm": transformers.AesGcm, "secretbox": transformers.Secretbox}
-
-
-def configuration(provider: str, key: bytes = KEY) -> bytes:
-    keys = [{"name": "one", "secret": base64.b64encode(key).decode()}]
-    kms = {"apiVersion": "v2", "name": "vault", "endpoint": "unix:///nonexistent"}
-    rule = {"resources": ["secrets"], "providers": [{"kms": kms}, {provider: {"keys": keys}}]}
-    return as_json({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": [rule]})
-
-
-def encrypted(provider: str, key: str, plain: bytes) -> tuple[str, bytes]:
-    sealed = asyncio.run(CIPHERS[provider](KEY).to_storage(plain, transformers.Place(key.encode(), "")))
-    return key, f"k8s:enc:{provider}:v1:one:".encode() + sealed
 
 
 def test_only_the_live_objects_are_read(tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ from html.parser import HTMLParser
 import pytest
 
 from harness.samples.originals import Original
-from kubette.importer.reading.contents import KMS_KEY, Cause, LeftOut, Source
+from kubette.importer.reading.contents import KMS_KEY, Cause, LeftOut
 from kubette.importer.wholeness import Shortcoming
 from kubette.rehearsal import as_page, as_text, report, shortcomings
 from kubette.rehearsal.findings import Finding, Severity
@@ -49,16 +49,16 @@ def test_a_failure_is_only_a_doubt_if_a_gap_in_the_input_may_have_caused_it() ->
 
 
 @pytest.mark.parametrize(
-    ("source", "key", "expected"),
+    ("keys", "key", "expected"),
     [
-        ("an etcd snapshot", "the aescbc key key1", "undecided"),
-        ("an encryption configuration", "the aescbc key key1", "fails"),
-        ("an encryption configuration", f"{KMS_KEY} vault", "undecided"),
+        ([], "the aescbc key key1", "undecided"),
+        ([("keys.yaml", {})], "the aescbc key key1", "fails"),
+        ([("keys.yaml", {})], f"{KMS_KEY} vault", "undecided"),
     ],
 )
-def test_only_a_wrong_key_proves_that_a_backup_does_not_decrypt(source: str, key: str, expected: str) -> None:
+def test_only_a_wrong_key_proves_that_a_backup_does_not_decrypt(keys: list, key: str, expected: str) -> None:
     contents = Original().survey(left_out=[LeftOut(Cause.UNDECRYPTED, "secrets", "default/a", key)]).contents
-    contents.sources.append(Source("file", source, 0))
+    contents.keys = keys
     assert severities("restore", "undecrypted", "secrets", contents=contents) == [expected]
 
 

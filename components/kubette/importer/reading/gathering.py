@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kubette.importer.reading import cluster_info, dumps, limits, microk8s, node_files, unpacking, velero
-from kubette.importer.reading.contents import Defect, Flaw
+from kubette.importer.reading.contents import Defect, Flaw, Keys
 from kubette.importer.reading.dumps import Dump
 from kubette.importer.reading.errors import InputError, LimitError, unreadable
 from kubette.importer.reading.keyspace import Database
@@ -36,7 +36,7 @@ class Text(NamedTuple):
 
 @dataclass(slots=True)
 class Gathered:
-    """What one input holds. An encryption configuration comes with the name of its file."""
+    """What one input holds."""
 
     path: str
     databases: list[Database] = field(default_factory=list, repr=False)
@@ -44,7 +44,7 @@ class Gathered:
     dumps: list[Text] = field(default_factory=list, repr=False)  # These have objects from an API server.
     manifests: list[Text] = field(default_factory=list, repr=False)  # These have objects that people wrote.
     configuration: list[Text] = field(default_factory=list, repr=False)
-    encryption_configurations: list[tuple[str, object]] = field(default_factory=list, repr=False)
+    encryption_configurations: list[Keys] = field(default_factory=list, repr=False)
     notes: list[str] = field(default_factory=list)
     flaws: list[Flaw] = field(default_factory=list)
 

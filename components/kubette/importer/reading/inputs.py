@@ -4,21 +4,28 @@ from collections.abc import Sequence
 
 from kubette.api import releases
 from kubette.importer.reading import found_release, gathering, limits, moments, preparation, unpacking
-from kubette.importer.reading.contents import Contents, LeftOut
+from kubette.importer.reading.contents import Contents, Keys, LeftOut
 from kubette.importer.reading.errors import InputError, unreadable
 from kubette.importer.reading.gathering import Gathered
 from kubette.importer.reading.merging import Merger
 from kubette.stdx.printable import printable
 
 
-def read(paths: Sequence[str], release: releases.Release | None = None, *, needs_objects: bool = True) -> Contents:
+def read(
+    paths: Sequence[str],
+    release: releases.Release | None = None,
+    *,
+    needs_objects: bool = True,
+    known_keys: Sequence[Keys] = (),
+) -> Contents:
     """Read all inputs, for `release` or else for the release that they show. Raises InputError.
 
-    Without `needs_objects`, the inputs may have nothing but configuration.
+    Without `needs_objects`, the inputs may have nothing but configuration. `known_keys` come from an earlier reading.
     """
     budget = limits.Budget()
     inputs = [gathering.gather(path, budget) for path in paths]
-    _decrypt(inputs)
+    keys = [*known_keys, *(one for gathered in inputs for one in gathered.encryption_configurations)]
+    _decrypt(inputs, keys)
     moment = moments.choose(inputs)
     version, evidence = found_release.find([*(one.raw for one in moment.objects), *moment.backups])
     release = release or found_release.nearest(version)
@@ -30,6 +37,7 @@ def read(paths: Sequence[str], release: releases.Release | None = None, *, needs
         flaws=moment.flaws,
         listed=moment.listed,
         configuration=moment.configuration,
+        keys=keys,
         notes=[printable(note) for note in moment.notes],
         is_whole=has_database and not any(flaw.hides_objects for flaw in moment.flaws),
         found_release=version,
@@ -47,16 +55,15 @@ def read(paths: Sequence[str], release: releases.Release | None = None, *, needs
     return contents
 
 
-def _decrypt(inputs: Sequence[Gathered]) -> None:
-    """Decrypt the databases with the keys of all inputs. Raises InputError."""
-    if not any(gathered.encryption_configurations for gathered in inputs):
+def _decrypt(inputs: Sequence[Gathered], configurations: Sequence[Keys]) -> None:
+    """Decrypt the databases. Raises InputError."""
+    if not configurations:
         return
     from kubette.importer.reading import decryption
 
     keys = []
-    for gathered in inputs:
-        for name, document in gathered.encryption_configurations:
-            keys += decryption.keys_of(name, document)
+    for name, document in configurations:
+        keys += decryption.keys_of(name, document)
     for gathered in inputs:
         for database in gathered.databases:
             database.values = decryption.decrypted(database.values, keys)
