@@ -30,7 +30,8 @@ _DAY_S = 86400.0  # What takes longer than this does not help on the night.
 class Witness:
     """What has happened in the current wave.
 
-    `refusals` says why a workload could not create its latest pod, and `preempted` those that have lost one.
+    `refusals` says why a workload could not create its latest pod.
+    `preempted` holds the workloads that have lost a pod to preemption.
     `busy_s` is the time that the waits have taken, each up to its last progress.
     """
 
