@@ -28,7 +28,8 @@ def rehearse(backup: Survey, over: Sequence[str], now: float) -> Report:
     findings = list(_limits(backup))
     if not over:
         return Report(subject, [], findings)
-    today = Survey(inputs.read(over, backup.contents.release, known_keys=backup.contents.keys))
+    encryption = backup.contents.encryption_configurations
+    today = Survey(inputs.read(over, backup.contents.release, encryption_configurations=encryption))
     found = _compare(today.contents, backup.contents)
     changes = {"lost": found.created, "reverted": found.changed, "returned": found.deleted}
     return Report(subject, [], [*findings, *_mismatches(backup, today)], changes=changes)

@@ -49,7 +49,8 @@ def _of_restore(one: Shortcoming, contents: Contents) -> Severity:
         return Severity.NOTE
     if one.rule == "undecrypted":
         details = [each.detail for each in contents.left_out if each.cause is Cause.UNDECRYPTED]
-        is_wrong_key = contents.keys and not all(detail.startswith(KMS_KEY) for detail in details)
+        needs_only_kms = all(detail.startswith(KMS_KEY) for detail in details)
+        is_wrong_key = contents.encryption_configurations and not needs_only_kms
         return Severity.FAILS if is_wrong_key else Severity.UNDECIDED
     return (
         Severity.UNDECIDED if one.rule in ("unverified-database", "unknown-outcome", "missing-log") else Severity.FAILS

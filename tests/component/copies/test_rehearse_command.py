@@ -108,11 +108,12 @@ def test_the_backups_key_opens_the_later_snapshot_too_even_if_it_comes_through_a
         sealed = files.encrypted("aescbc", f"/registry/secrets/shop/{name}", json.dumps(files.secret(name)).encode())
         (tmp_path / file).write_bytes(files.snapshot([("/registry/minions/n", files.node("n")), sealed]))
     words = ["restore", "--from=yesterday.db", "--over=today.db", "-o", "json"]
-    opened = command(*words, "--from=-", cwd=tmp_path, input=files.configuration("aescbc").decode())
+    right_key = files.encryption_configuration("aescbc").decode()
+    opened = command(*words, "--from=-", cwd=tmp_path, input=right_key)
     assert opened.returncode == 0, opened.stderr
     changes = {"lost": ["secrets shop/new"], "reverted": [], "returned": ["secrets shop/old"]}
     assert json.loads(opened.stdout)["changes"] == changes
-    wrong_key = files.configuration("aescbc", b"x" * 32).decode()
+    wrong_key = files.encryption_configuration("aescbc", b"x" * 32).decode()
     assert command(*words, "--from=-", cwd=tmp_path, input=wrong_key).returncode == 1
     assert command(*words, cwd=tmp_path).returncode == 2
 

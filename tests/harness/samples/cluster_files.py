@@ -98,7 +98,7 @@ def snapshot(writes: Iterable[tuple[str, Object | bytes | None]]) -> bytes:
     return content + hashlib.sha256(content).digest()
 
 
-def configuration(provider: str, key: bytes = KEY) -> bytes:
+def encryption_configuration(provider: str, key: bytes = KEY) -> bytes:
     keys = [{"name": "one", "secret": base64.b64encode(key).decode()}]
     kms = {"apiVersion": "v2", "name": "vault", "endpoint": "unix:///nonexistent"}
     rule = {"resources": ["secrets"], "providers": [{"kms": kms}, {provider: {"keys": keys}}]}

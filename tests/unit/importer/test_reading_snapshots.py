@@ -13,8 +13,8 @@ from harness.samples import cluster_files as files
 from harness.samples.cluster_files import (
     CIPHERS,
     as_json,
-    configuration,
     encrypted,
+    encryption_configuration,
     names,
     pod,
     read,
@@ -62,7 +62,7 @@ def test_another_prefix_becomes_the_usual_one(tmp_path: Path, prefix: str) -> No
         encrypted("aesgcm", f"{prefix}/secrets/shop/s", protobuf_encoding.encode(secret("s"))),
         ("/openshift.io/routes/shop/r", b"x"),
     ]
-    contents = read(tmp_path, snapshot(writes), configuration("aesgcm"))
+    contents = read(tmp_path, snapshot(writes), encryption_configuration("aesgcm"))
     assert list(contents.entries) == [b"/registry/namespaces/default", b"/registry/secrets/shop/s"]
     assert contents.notes == [f"Skipped 1 key outside {prefix} in {tmp_path}/input0."]
 
@@ -140,8 +140,8 @@ def test_a_value_that_does_not_fit_its_key_is_left_out(tmp_path: Path, value: by
 @pytest.mark.parametrize("provider", CIPHERS)
 def test_a_value_is_decrypted_by_its_key_and_no_other(tmp_path: Path, provider: str) -> None:
     content = snapshot([POD, encrypted(provider, "/registry/secrets/shop/s", protobuf_encoding.encode(secret("s")))])
-    wrong = configuration(provider, b"w" * 32)
-    (entry,) = read(tmp_path, wrong, files.tar({"key": configuration(provider)}), content).of("secrets")
+    wrong = encryption_configuration(provider, b"w" * 32)
+    (entry,) = read(tmp_path, wrong, files.tar({"key": encryption_configuration(provider)}), content).of("secrets")
     assert entry.object()["data"] == secret("s")["data"]
     lacking = [LeftOut(Cause.UNDECRYPTED, "secrets", "shop/s", f"the {provider} key one")]
     assert read(tmp_path, content, wrong).left_out == lacking
@@ -150,12 +150,14 @@ def test_a_value_is_decrypted_by_its_key_and_no_other(tmp_path: Path, provider: 
 
 def test_garbage_with_valid_padding_counts_as_undecrypted(tmp_path: Path) -> None:
     content = snapshot([POD, encrypted("aescbc", "/registry/secrets/shop/s", b"\x93garbage")])
-    assert [one.cause for one in read(tmp_path, content, configuration("aescbc")).left_out] == [Cause.UNDECRYPTED]
+    assert [one.cause for one in read(tmp_path, content, encryption_configuration("aescbc")).left_out] == [
+        Cause.UNDECRYPTED
+    ]
 
 
 def test_the_values_of_a_kms_plugin_are_left_out(tmp_path: Path) -> None:
     content = snapshot([POD, ("/registry/secrets/shop/t", b"k8s:enc:kms:v2:vault:\x01")])
-    contents = read(tmp_path, content, configuration("aescbc"))
+    contents = read(tmp_path, content, encryption_configuration("aescbc"))
     assert contents.left_out == [LeftOut(Cause.UNDECRYPTED, "secrets", "shop/t", "the KMS plugin vault")]
 
 
@@ -195,8 +197,11 @@ BROKEN = {
     "saved by PowerShell": ([SNAPSHOT.decode("cp437").encode("utf-16")], "PowerShell"),
     "not of Kubernetes": ([snapshot([("/service/leader", b"x")])], "holds no Kubernetes objects"),
     "two": ([SNAPSHOT, SNAPSHOT], "input1: input0 describes the cluster too, and a copy shows only one moment"),
-    "only a key": ([configuration("aescbc")], "there is only configuration"),
-    "a short key": ([SNAPSHOT, configuration("aescbc", b"short")], "input1: the encryption configuration is invalid"),
+    "only a key": ([encryption_configuration("aescbc")], "there is only configuration"),
+    "a short key": (
+        [SNAPSHOT, encryption_configuration("aescbc", b"short")],
+        "input1: the encryption configuration is invalid",
+    ),
 }
 
 

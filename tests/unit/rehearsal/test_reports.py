@@ -6,7 +6,7 @@ from html.parser import HTMLParser
 import pytest
 
 from harness.samples.originals import Original
-from kubette.importer.reading.contents import KMS_KEY, Cause, LeftOut
+from kubette.importer.reading.contents import KMS_KEY, Cause, EncryptionConfiguration, LeftOut
 from kubette.importer.wholeness import Shortcoming
 from kubette.rehearsal import as_page, as_text, report, shortcomings
 from kubette.rehearsal.findings import Finding, Severity
@@ -52,13 +52,13 @@ def test_a_failure_is_only_a_doubt_if_a_gap_in_the_input_may_have_caused_it() ->
     ("keys", "key", "expected"),
     [
         ([], "the aescbc key key1", "undecided"),
-        ([("keys.yaml", {})], "the aescbc key key1", "fails"),
-        ([("keys.yaml", {})], f"{KMS_KEY} vault", "undecided"),
+        ([EncryptionConfiguration("keys.yaml", {})], "the aescbc key key1", "fails"),
+        ([EncryptionConfiguration("keys.yaml", {})], f"{KMS_KEY} vault", "undecided"),
     ],
 )
 def test_only_a_wrong_key_proves_that_a_backup_does_not_decrypt(keys: list, key: str, expected: str) -> None:
     contents = Original().survey(left_out=[LeftOut(Cause.UNDECRYPTED, "secrets", "default/a", key)]).contents
-    contents.keys = keys
+    contents.encryption_configurations = keys
     assert severities("restore", "undecrypted", "secrets", contents=contents) == [expected]
 
 

@@ -88,7 +88,14 @@ class ConfigurationFile:
     data: bytes = field(repr=False)  # without private keys
 
 
-Keys = tuple[str, object]  # an encryption configuration, after the name of its file
+@dataclass(frozen=True, slots=True)
+class EncryptionConfiguration:
+    """The parsed file of `--encryption-provider-config`. It holds keys, so it is never a `ConfigurationFile`."""
+
+    file_name: str
+    document: object = field(repr=False)
+
+
 # An etcd key with its entry, or the reason why there is none. None stands for a kind that is never stored.
 Prepared = tuple[bytes, Entry] | LeftOut | None
 
@@ -105,7 +112,7 @@ class Contents:
     flaws: list[Flaw] = field(default_factory=list)
     listed: set[str] = field(default_factory=set)  # A dump has asked for these resources, so it may truly have none.
     configuration: list[ConfigurationFile] = field(default_factory=list)
-    keys: list[Keys] = field(default_factory=list, repr=False)
+    encryption_configurations: list[EncryptionConfiguration] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)  # full sentences
     is_whole: bool = False  # The objects come from a database, so what they lack does not exist.
     found_release: str = ""  # as the input shows it, such as `v1.29.4-eks-036c24b`

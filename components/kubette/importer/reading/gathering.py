@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kubette.importer.reading import cluster_info, dumps, limits, microk8s, node_files, unpacking, velero
-from kubette.importer.reading.contents import Defect, Flaw, Keys
+from kubette.importer.reading.contents import Defect, EncryptionConfiguration, Flaw
 from kubette.importer.reading.dumps import Dump
 from kubette.importer.reading.errors import InputError, LimitError, unreadable
 from kubette.importer.reading.keyspace import Database
@@ -44,7 +44,7 @@ class Gathered:
     dumps: list[Text] = field(default_factory=list, repr=False)  # These have objects from an API server.
     manifests: list[Text] = field(default_factory=list, repr=False)  # These have objects that people wrote.
     configuration: list[Text] = field(default_factory=list, repr=False)
-    encryption_configurations: list[Keys] = field(default_factory=list, repr=False)
+    encryption_configurations: list[EncryptionConfiguration] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     flaws: list[Flaw] = field(default_factory=list)
 
@@ -212,7 +212,8 @@ class _Gatherer:
             return
         if not file.is_member:
             _check_alone(file, dump, self._is_of_node(file.name))
-        self._gathered.encryption_configurations += [(file.name, one) for one in dump.encryption_configurations]
+        for document in dump.encryption_configurations:
+            self._gathered.encryption_configurations.append(EncryptionConfiguration(file.name, document))
         is_small = len(file.content) <= node_files.BYTES_MAX
         data = node_files.without_keys(file.content, dump.has_kubeconfig) if is_small else b""
         self._texts.append(Text(file.name, self._within(file.name), dump, data))

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from kubette.api import releases
 from kubette.importer.reading import found_release, gathering, limits, moments, preparation, unpacking
-from kubette.importer.reading.contents import Contents, Keys, LeftOut
+from kubette.importer.reading.contents import Contents, EncryptionConfiguration, LeftOut
 from kubette.importer.reading.errors import InputError, unreadable
 from kubette.importer.reading.gathering import Gathered
 from kubette.importer.reading.merging import Merger
@@ -16,16 +16,19 @@ def read(
     release: releases.Release | None = None,
     *,
     needs_objects: bool = True,
-    known_keys: Sequence[Keys] = (),
+    encryption_configurations: Sequence[EncryptionConfiguration] = (),
 ) -> Contents:
     """Read all inputs, for `release` or else for the release that they show. Raises InputError.
 
-    Without `needs_objects`, the inputs may have nothing but configuration. `known_keys` come from an earlier reading.
+    Without `needs_objects`, the inputs may have nothing but configuration.
+    `encryption_configurations` are tried in addition to those among the inputs.
     """
     budget = limits.Budget()
     inputs = [gathering.gather(path, budget) for path in paths]
-    keys = [*known_keys, *(one for gathered in inputs for one in gathered.encryption_configurations)]
-    _decrypt(inputs, keys)
+    encryption = list(encryption_configurations)
+    for gathered in inputs:
+        encryption += gathered.encryption_configurations
+    _decrypt(inputs, encryption)
     moment = moments.choose(inputs)
     version, evidence = found_release.find([*(one.raw for one in moment.objects), *moment.backups])
     release = release or found_release.nearest(version)
@@ -37,7 +40,7 @@ def read(
         flaws=moment.flaws,
         listed=moment.listed,
         configuration=moment.configuration,
-        keys=keys,
+        encryption_configurations=encryption,
         notes=[printable(note) for note in moment.notes],
         is_whole=has_database and not any(flaw.hides_objects for flaw in moment.flaws),
         found_release=version,
@@ -55,15 +58,15 @@ def read(
     return contents
 
 
-def _decrypt(inputs: Sequence[Gathered], configurations: Sequence[Keys]) -> None:
+def _decrypt(inputs: Sequence[Gathered], configurations: Sequence[EncryptionConfiguration]) -> None:
     """Decrypt the databases. Raises InputError."""
     if not configurations:
         return
     from kubette.importer.reading import decryption
 
     keys = []
-    for name, document in configurations:
-        keys += decryption.keys_of(name, document)
+    for configuration in configurations:
+        keys += decryption.keys_of(configuration.file_name, configuration.document)
     for gathered in inputs:
         for database in gathered.databases:
             database.values = decryption.decrypted(database.values, keys)

@@ -75,8 +75,6 @@ class Inventory:
         self.nodes = sorted(self._nodes.values(), key=lambda node: (not node.is_control_plane, node.name))
         self.control_planes = [node for node in self.nodes if node.is_control_plane]
         self.servers = [release for node in self.nodes if (release := node.release_of(API_SERVER))]
-        # The importer has read such a file by the strictest release's rules, and keeps it to itself.
-        self.has_keys = bool(survey.contents.keys)
         self.uses_kubeadm = bool(self.config_map("kubeadm-config")) or any(node.endpoint for node in self.nodes)
 
     def in_system(self, resource: str) -> Iterator[Object]:

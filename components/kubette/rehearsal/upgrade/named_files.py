@@ -126,7 +126,9 @@ def findings(
         try:
             reader(_Reading(Source(path, content_of(Path(path))), component, release, content_of))
         except _Unseen as unseen:
-            if not (flag == ENCRYPTION and inventory.has_keys):
+            # The importer has already checked an encryption configuration by the strictest release's rules.
+            is_checked = flag == ENCRYPTION and inventory.survey.contents.encryption_configurations
+            if not is_checked:
                 yield _of_unseen(subject, flag, f"{unseen} on {node.name}", release)
         except (ConfigError, StartupError, config_file.ConfigFileError, config_shape.ShapeError) as error:
             cause = f"{program} {stage} would refuse the file of --{flag}: {wording.quoted(error)}"
