@@ -56,7 +56,10 @@ def test_the_table_of_structs_is_that_of_upstreams_program(monkeypatch: pytest.M
 
 
 @pytest.mark.needs("etcd")
-def test_a_server_that_advertises_loopback_gets_ready_and_tells_which_flow_schemas_dangle(tmp_path: Path) -> None:
+def test_a_server_that_advertises_loopback_gets_ready_and_tells_which_flow_schemas_dangle(
+    tmp_path, monkeypatch
+) -> None:
+    monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", "v1.36.0")  # Later releases refuse such an address.
     with apiserver.running(tmp_path, ["--advertise-address=127.0.0.1"]) as server:
 
         def kubectl(*words: str) -> str:
