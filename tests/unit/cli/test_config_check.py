@@ -61,7 +61,7 @@ def test_the_check_refuses_what_up_refuses_in_the_same_words(settings: str, caus
     [
         ("upstream: ./missing", "is not a directory"),
         ("upstream: v1.12.0", "cannot run upstream's v1.12.0"),
-        pytest.param("from: misspelt.yaml", "is not an etcd snapshot", marks=pytest.mark.more),
+        pytest.param("from: misspelt.yaml", "is not a cluster's database", marks=pytest.mark.more),
         (HOLLOW + "devices.yaml\u200b", "in the configuration, line 4, column 27 has the character U+200B"),
         ("extraArgs: {kube-apiserver: {event\u2011ttl: 6h}}", "line 3, column 35 has the character U+2011"),
     ],
