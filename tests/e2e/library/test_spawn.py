@@ -2,6 +2,7 @@
 
 import json
 import socket
+import subprocess
 import sys
 
 import psutil
@@ -138,6 +139,16 @@ def test_a_program_has_the_rights_of_its_service_account_and_its_output_is_repor
         return next(section["text"] for section in sections if "output of kubectl" in section["title"])
 
     assert "system:serviceaccount:default:default" in eventually(output, lambda text: "(exit code 1)" in text)
+
+
+def test_a_report_that_is_slow_to_start_still_has_the_faults_since_it_was_asked_for(own):
+    spawn(own, "--program=target", "--", "sleep", "1000")
+    held_back = ["sh", "-c", 'read -r line; exec "$@"', "sh", sys.executable, "-m", "kubette.cli"]
+    words = ["report", f"--name={own.name}", "--since=1ms"]
+    with subprocess.Popen([*held_back, *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as slow:
+        own("chaos", "pause", "program/target")
+        assert "chaos pause program/target" in slow.communicate("\n")[0]
+    assert "chaos pause program/target" not in own("report", "--since=1ms")
 
 
 def test_the_api_server_calls_a_program_whose_port_is_taken_on_the_host(own, webhooks):
