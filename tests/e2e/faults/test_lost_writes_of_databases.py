@@ -1,7 +1,7 @@
 """Real databases judge the power cut: those that sync lose no acknowledged write, and the others do."""
 
-import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -17,6 +17,17 @@ pytestmark = pytest.mark.needs("skopeo")
 
 EXAMPLES = Path(__file__).parents[3] / "manifests/examples"
 WRITES_MIN = 20
+LOADING_CONFTEST = """
+import pytest
+
+@pytest.fixture
+def kubette_cluster(kubette_cluster):
+    def start(**settings):
+        cluster = kubette_cluster(**settings)
+        cluster.load("nats.tar")
+        return cluster
+    return start
+"""
 
 
 class Database(NamedTuple):
@@ -151,10 +162,13 @@ def test_the_databases_that_sync_lose_nothing_in_twenty_cuts(own):
 
 
 def test_the_example_shows_that_jetstream_loses_acknowledged_messages(own, tmp_path):
-    # Debian's release stands in for the one that the example pulls. All clusters of a home share their images.
-    own("load", archive(tmp_path, debian_images.nats, "nats:2.12.1"))
-    command = [sys.executable, "-m", "pytest", "-c", os.devnull, "-p", "no:cacheprovider", "test_jetstream.py"]
-    done = subprocess.run(command, cwd=EXAMPLES, env=own.environment, capture_output=True, text=True, check=False)
+    # Debian's release stands in for the one that the example pulls.
+    archive(tmp_path, debian_images.nats, "nats:2.12.1")
+    (tmp_path / "conftest.py").write_text(LOADING_CONFTEST)
+    for name in ("test_jetstream.py", "jetstream.yaml"):
+        shutil.copy(EXAMPLES / name, tmp_path)
+    command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "test_jetstream.py"]
+    done = subprocess.run(command, cwd=tmp_path, env=own.environment, capture_output=True, text=True, check=False)
     assert re.search(r"AssertionError: JetStream has \d+ of \d+ acknowledged messages", done.stdout), done.stdout
     for worker in ("node01", "node02", "node03"):
         assert re.search(rf"{worker} lost [^;]*/streams/orders/msgs/1.blk", done.stdout)
