@@ -53,6 +53,7 @@ class MachineWatch:
         self._faults: tuple[object, list[Thing]] = (None, [])
         self._node_names = {each.name: each.node_name for each in cluster.machines}
         self._operating_at = 0.0
+        self._disks = self._disks_inode()
         self._active_units: dict[str, set[str]] = {}
 
     async def run(self) -> None:
@@ -79,15 +80,23 @@ class MachineWatch:
         machines, faults, ports = await asyncio.to_thread(self._ask)
         operation = self._look_for_operation()
         now = SYSTEM_CLOCK.wall()
-        is_off = all(each["state"] == "off" for each in machines)
-        if operation and (operation.kind == "restore" or (operation.kind == "rollback" and is_off)):
+        disks = self._disks_inode()
+        if disks != self._disks or (operation and operation.kind == "restore"):
             self._world.rewind(0, now)
+        self._disks = disks
         self.pids = {each["name"]: each["pid"] for each in machines if each["state"] in ("running", "stopping")}
         self._world.replace("fault/", {f"fault/{each['id']}": each for each in faults}, now)
         self._world.replace("machine/", {f"machine/{each['name']}": self._machine(each) for each in machines}, now)
         self._world.replace("balancer/", _balancers(ports), now)
         for name in (each["name"] for each in machines if each["state"] == "off"):
             self._lose_power(name, now)
+
+    def _disks_inode(self) -> int | None:
+        """Return what changes when a rollback replaces the disks. The rollback itself may pass between two looks."""
+        try:
+            return (self._cluster_dir.root / "machines").stat().st_ino
+        except OSError:
+            return None
 
     def _look_for_operation(self) -> journal.Entry | None:
         """Keep the thing `operation/` while one of kubette's commands works on the cluster."""
