@@ -24,7 +24,7 @@ import pytest
 def kubette_cluster(kubette_cluster):
     def start(**settings):
         cluster = kubette_cluster(**settings)
-        cluster.load("nats.tar")
+        cluster.load({image!r})
         return cluster
     return start
 """
@@ -163,8 +163,8 @@ def test_the_databases_that_sync_lose_nothing_in_twenty_cuts(own):
 
 def test_the_example_shows_that_jetstream_loses_acknowledged_messages(own, tmp_path):
     # Debian's release stands in for the one that the example pulls.
-    archive(tmp_path, debian_images.nats, "nats:2.12.1")
-    (tmp_path / "conftest.py").write_text(LOADING_CONFTEST)
+    image = archive(tmp_path, debian_images.nats, "nats:2.12.1")
+    (tmp_path / "conftest.py").write_text(LOADING_CONFTEST.format(image=image))
     for name in ("test_jetstream.py", "jetstream.yaml"):
         shutil.copy(EXAMPLES / name, tmp_path)
     command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "test_jetstream.py"]
