@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from kubette.api import changes, mirror_pod, qos
+from kubette.api import changes, mirror_pod, pod_status_text, qos
 from kubette.api.kinds import Kind
 from kubette.api.pod_containers import all_containers
 from kubette.api.pod_spec import (
@@ -22,7 +22,7 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.core import gated_pod, pod_resize, pod_status, pod_status_text
+from kubette.kube_apiserver.kinds.core import gated_pod, pod_resize, pod_status
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_warnings, replicas
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Row, Strategy, drop, restore
 from kubette.stdx.mappings import get_in
@@ -265,7 +265,7 @@ class PodStrategy(Strategy[k8s.Pod]):
     def cells(self, obj: k8s.Pod, now: float) -> list[object]:
         spec = obj.get("spec") or {}
         status = obj.get("status") or {}
-        text = pod_status_text.pod_text(obj, now, self.minor)
+        text = pod_status_text.pod_text(obj, self.minor)
         pod_ips = status.get("podIPs") or []
         address = pod_ips[0].get("ip") if pod_ips else status.get("podIP")
         gates = spec.get("readinessGates") or []
@@ -275,7 +275,7 @@ class PodStrategy(Strategy[k8s.Pod]):
             cells.name(obj),
             text.ready,
             text.status,
-            text.restarts,
+            text.restarts_cell(now),
             cells.age(obj, now),
             address or "<none>",
             spec.get("nodeName") or "<none>",

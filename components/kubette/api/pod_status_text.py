@@ -14,10 +14,16 @@ class PodText(NamedTuple):
 
     ready: str
     status: str
-    restarts: str
+    restarts: int
+    restarted_at: float
+
+    def restarts_cell(self, now: float) -> str:
+        if self.restarts and self.restarted_at:
+            return f"{self.restarts} ({timestamps.human_duration(now - self.restarted_at)} ago)"
+        return str(self.restarts)
 
 
-def pod_text(pod: k8s.Pod, now: float, minor: int) -> PodText:
+def pod_text(pod: k8s.Pod, minor: int) -> PodText:
     spec = pod.get("spec") or {}
     status = pod.get("status") or {}
     init_specs = {one.get("name"): one for one in spec.get("initContainers") or []}
@@ -85,10 +91,7 @@ def pod_text(pod: k8s.Pod, now: float, minor: int) -> PodText:
             reason = "Unknown"
         elif status.get("phase") not in ("Succeeded", "Failed") or minor < _TERMINAL_WHILE_DELETED_SINCE_MINOR:
             reason = "Terminating"
-    shown = str(restarts)
-    if restarts and last_restart:
-        shown = f"{restarts} ({timestamps.human_duration(now - last_restart)} ago)"
-    return PodText(f"{ready}/{total}", reason, shown)
+    return PodText(f"{ready}/{total}", reason, restarts, last_restart)
 
 
 def _terminated_text(terminated: k8s.ContainerStateTerminated) -> str:
