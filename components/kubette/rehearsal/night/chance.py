@@ -2,11 +2,10 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from kubette.api import caveats
+from kubette.api import caveats, drains
 from kubette.apimachinery import k8s, meta
 from kubette.importer import operated
 from kubette.rehearsal.findings import Finding, Severity
-from kubette.rehearsal.night import causes
 from kubette.rehearsal.night.outcome import Shortage
 from kubette.rehearsal.night.workloads import State, Tally
 from kubette.stdx.mappings import get_in
@@ -16,7 +15,7 @@ def of_room(tally: Tally, short: Mapping[str, Shortage], delayed: Mapping[str, k
     """Yield a doubt if the last room has gone to one of the `delayed`, which had to wait for their replacements."""
     losers = {}
     for workload, shortage in short.items():
-        if shortage.cause.label == causes.NO_ROOM:
+        if shortage.cause.label == drains.NO_ROOM:
             losers[workload] = max(map(_priority, tally.pods(workload, State.UNSCHEDULED)))
     winners = []
     for workload, pod in delayed.items():

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
+from kubette.api import drains
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.importer import operated
@@ -69,11 +70,11 @@ def _why_held(stage: Stage, eviction: Eviction) -> Iterator[Finding]:
     if eviction.error is None:
         yield _why_terminating(stage, pod, workload)
     elif len(budgets) > 1:
-        text = f"kubectl gives up, because its pods have several budgets ({', '.join(map(meta.name, budgets))})."
-        yield Finding(Severity.FAILS, "hangs", workload, text, "Let only one budget select them.")
+        cause = drains.of_budgets([meta.name(one) for one in budgets])
+        yield Finding(Severity.FAILS, "hangs", workload, cause.text, cause.change)
     elif budgets and eviction.error.code == 429:
         trouble = causes.of_trouble(witness.tally, workload, witness.refusals.get(workload, ""))
-        cause = causes.of_budget(budgets[0], trouble)
+        cause = drains.of_budget(drains.Budget.of(budgets[0]), trouble)
         doubt = _doubt_of_budget(stage, budgets[0], trouble)
         severity = Severity.UNDECIDED if doubt else Severity.FAILS
         yield Finding(severity, "hangs", workload, f"The drain hangs. {cause.text}{doubt}", cause.change)
@@ -92,11 +93,11 @@ def _is_protected(stage: Stage, pod: k8s.Pod) -> bool:
     return any(get_in(one, "status", "desiredHealthy") for one in _budgets_of(stage, pod))
 
 
-def _doubt_of_budget(stage: Stage, budget: k8s.PodDisruptionBudget, trouble: causes.Cause | None) -> str:
+def _doubt_of_budget(stage: Stage, budget: k8s.PodDisruptionBudget, trouble: drains.Cause | None) -> str:
     """Return a sentence about a program that could free the drain, but that does not run in a rehearsal."""
     if trouble:
         return (
-            " But the cluster's autoscaler may add a node." if trouble.label == causes.NO_ROOM and stage.scales else ""
+            " But the cluster's autoscaler may add a node." if trouble.label == drains.NO_ROOM and stage.scales else ""
         )
     owner = meta.controller_of(budget)
     if owner and not operated.has_controller(owner):
@@ -108,12 +109,10 @@ def _why_terminating(stage: Stage, pod: k8s.Pod, workload: str) -> Finding:
     node = stage.witness.nodes.get(pod["spec"]["nodeName"]) or {}
     finalizers = ", ".join(behaviour.foreign_finalizers(pod))
     if not meta.is_condition_true(node, "Ready"):
-        text = "The drain hangs. Its pod stays Terminating, because the node is not ready."
-        change = "Repair the node first, or drain it with --skip-wait-for-delete-timeout."
+        cause = drains.ON_LOST_NODE
     elif finalizers and not meta.is_being_deleted(pod):
         text = f"The drain hangs unless a controller removes the finalizer {finalizers} from its pod."
         return Finding(Severity.UNDECIDED, "hangs", workload, text, "Delete one such pod, and see whether it goes.")
     else:
-        text = f"The drain hangs. The pod {meta.name(pod)} has long been Terminating."
-        change = "Find out what holds it, such as a finalizer or a mount."
-    return Finding(Severity.FAILS, "hangs", workload, text, change)
+        cause = drains.of_terminating(meta.name(pod))
+    return Finding(Severity.FAILS, "hangs", workload, f"The drain hangs. {cause.text}", cause.change)

@@ -2,12 +2,11 @@
 
 import asyncio
 
+from kubette.api import drains
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.status import ApiError, is_namespace_terminating, is_not_found
 from kubette.client import resources
 from kubette.client.rest import Client
-from kubette.importer import conduct
-from kubette.kubelet.pods import pod_spec
 from kubette.rehearsal.night.witness import Witness
 
 FLAGS = "--ignore-daemonsets --delete-emptydir-data --force"
@@ -16,11 +15,7 @@ _RETRY_S = 5.0
 
 def is_evicted(pod: k8s.Pod, daemon_sets: set[str]) -> bool:
     """Pure: return whether kubectl evicts a pod. `daemon_sets` has the keys of those that exist."""
-    owner = meta.controller_of(pod) or {}
-    is_daemon = (owner.get("apiVersion"), owner.get("kind")) == ("apps/v1", "DaemonSet")
-    if is_daemon and not conduct.is_finished(pod) and f"{meta.namespace(pod)}/{owner['name']}" in daemon_sets:
-        return False
-    return not pod_spec.is_mirror(pod)
+    return not drains.is_mirror(pod) and drains.daemon_set_of(pod) not in daemon_sets
 
 
 class Eviction:

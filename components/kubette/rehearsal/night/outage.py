@@ -3,11 +3,11 @@
 from collections.abc import Sequence
 
 from kubette.api import hollow_nodes
+from kubette.api.drains import Cause
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.program_options.kube_controller_manager import defaults
 from kubette.rehearsal.night import outcome, workloads
-from kubette.rehearsal.night.causes import Cause
 from kubette.rehearsal.night.control_plane import ControlPlane
 from kubette.rehearsal.night.stage import Played, Stage
 from kubette.rehearsal.night.workloads import State

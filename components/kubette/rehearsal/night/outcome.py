@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from kubette.api import caveats
+from kubette.api.drains import Cause
 from kubette.rehearsal.findings import Finding, Severity
 from kubette.rehearsal.night import causes, workloads
-from kubette.rehearsal.night.causes import Cause
 from kubette.rehearsal.night.workloads import Tally
 from kubette.rehearsal.report import Dip
 
