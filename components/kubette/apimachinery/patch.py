@@ -193,10 +193,10 @@ def _find(doc: Any, path: str, op: str, missing: str) -> _Place:
     return _Place(doc, keys[-1], f"error in {op} for path: '{path}'")
 
 
-_DIRECTIVE = "$patch"
-_RETAIN_KEYS = "$retainKeys"
-_DELETE_FROM = "$deleteFromPrimitiveList/"
-_SET_ORDER = "$setElementOrder/"
+DIRECTIVE = "$patch"
+RETAIN_KEYS = "$retainKeys"
+DELETE_FROM = "$deleteFromPrimitiveList/"
+SET_ORDER = "$setElementOrder/"
 
 
 def strategic_merge_patch(doc: dict[str, Any], patch: dict[str, Any], schema: Schema | None) -> dict[str, Any]:
@@ -207,28 +207,28 @@ def strategic_merge_patch(doc: dict[str, Any], patch: dict[str, Any], schema: Sc
 
 
 def _merge_map(original: dict[str, Any], patch: dict[str, Any], schema: Schema | None) -> dict[str, Any]:
-    directive = patch.get(_DIRECTIVE)
+    directive = patch.get(DIRECTIVE)
     if directive == "replace":
-        return {key: copy(value) for key, value in patch.items() if value is not None and key != _DIRECTIVE}
+        return {key: copy(value) for key, value in patch.items() if value is not None and key != DIRECTIVE}
     if directive == "delete":
         return {}
-    if _DIRECTIVE in patch:
+    if DIRECTIVE in patch:
         raise PatchError(f"unknown patch type: {go_values.text(directive)} in map: {go_values.text(patch)}")
     out = dict(original)
-    retained: Any = patch.get(_RETAIN_KEYS)
-    if _RETAIN_KEYS in patch:
+    retained: Any = patch.get(RETAIN_KEYS)
+    if RETAIN_KEYS in patch:
         _check_retain_keys(patch, retained)
         out = {key: value for key, value in out.items() if key in retained}
     orders: dict[str, list[Any]] = {}
     deletions: dict[str, list[Any]] = {}
     for key, value in patch.items():
-        if key.startswith(_SET_ORDER):
-            orders[key.removeprefix(_SET_ORDER)] = _list(value, key)
-            _list(patch.get(key.removeprefix(_SET_ORDER), []), key)
-        elif key.startswith(_DELETE_FROM):
-            deletions[key.removeprefix(_DELETE_FROM)] = _list(value, key)
+        if key.startswith(SET_ORDER):
+            orders[key.removeprefix(SET_ORDER)] = _list(value, key)
+            _list(patch.get(key.removeprefix(SET_ORDER), []), key)
+        elif key.startswith(DELETE_FROM):
+            deletions[key.removeprefix(DELETE_FROM)] = _list(value, key)
     for key, value in patch.items():
-        if key in (_DIRECTIVE, _RETAIN_KEYS) or key.startswith((_SET_ORDER, _DELETE_FROM)):
+        if key in (DIRECTIVE, RETAIN_KEYS) or key.startswith((SET_ORDER, DELETE_FROM)):
             continue
         if value is None:
             out.pop(key, None)
@@ -315,7 +315,7 @@ def _plain(value: Any) -> Any:
 
 
 def _has_directive(value: object) -> bool:
-    return isinstance(value, dict) and _DIRECTIVE in value
+    return isinstance(value, dict) and DIRECTIVE in value
 
 
 def _merge_list(original: list[Any], patch: list[Any], schema: Schema, order: list[Any] | None) -> list[Any]:
@@ -334,7 +334,7 @@ def _merge_list(original: list[Any], patch: list[Any], schema: Schema, order: li
     merged = _without_deleted(original, patch, merge_key)
     plain = [item for item in patch if not _has_directive(item)]
     _check_keys(plain, merge_key)
-    if any(_has_directive(item) and item[_DIRECTIVE] == "replace" for item in patch):
+    if any(_has_directive(item) and item[DIRECTIVE] == "replace" for item in patch):
         return list(map(copy, plain))
     remaining = list(merged)
     for item in plain:
@@ -350,7 +350,7 @@ def _without_deleted(original: list[Any], patch: list[Any], merge_key: str) -> l
     """Check the directives of a list and carry out its deletions, which come first wherever they stand."""
     kept = list(original)
     for item in filter(_has_directive, patch):
-        directive = item[_DIRECTIVE]
+        directive = item[DIRECTIVE]
         if directive == "delete":
             _check_keys([item], merge_key)
             kept = [one for one in kept if one.get(merge_key) != item[merge_key]]
