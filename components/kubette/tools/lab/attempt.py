@@ -8,6 +8,7 @@ import dataclasses
 import json
 
 from kubette.cluster.errors import CommandError
+from kubette.cluster.operations import lock
 from kubette.machines import layout
 from kubette.machines.formats import documents
 from kubette.stdx import files
@@ -61,6 +62,11 @@ def read(cluster_dir: layout.Layout) -> Attempt | None:
             f"cannot read {cluster_dir.lab_file}: it is damaged; delete it, and look for the state before the exercise "
             "in kubette checkpoint --list"
         ) from None
+
+
+def is_being_set_up(cluster_dir: layout.Layout, current: Attempt) -> bool:
+    """Return whether a setup is still running, and was not interrupted. The caller must not hold the cluster's lock."""
+    return not current.is_set_up and lock.is_held(cluster_dir)
 
 
 def session_after_reset(cluster_dir: layout.Layout) -> Session:

@@ -189,7 +189,15 @@ def _current(request: Request) -> Attempt:
     return current
 
 
+def _refuse_during_setup(request: Request) -> None:
+    """The verbs that do not wait for the cluster's lock can meet a setup that another command is running."""
+    current = _named(request)
+    if current and attempt.is_being_set_up(request.cluster_dir, current):
+        raise CommandError(f'exercise "{current.name}" is still being set up; try again when its task is ready')
+
+
 def _task(request: Request) -> int:
+    _refuse_during_setup(request)
     _show(request, _current(request))
     return 0
 
@@ -207,6 +215,7 @@ def _hint(request: Request) -> int:
 
 
 def _check(request: Request) -> int:
+    _refuse_during_setup(request)
     return _grade(request, _current(request), request.wait_s)
 
 

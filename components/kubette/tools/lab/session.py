@@ -39,6 +39,8 @@ class Session:
         self._as_admin = as_admin
 
     def refusal(self, exercise: Exercise) -> str:
+        if not self.cluster.abilities.runs_pods:
+            return "a copy runs no pods"
         return exercise.refusal(
             self.cluster.style, [m.name for m in self.cluster.machines], len(self.cluster.control_planes)
         )
