@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.cluster import causes, fault_journal
+from kubette.cluster.access import open_pages
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.kernel import descriptors
@@ -32,7 +33,11 @@ class Stop(Operation):
         return "down"
 
     def steps(self) -> Steps:
-        return {"power-off": lambda: power_off(self.cluster_dir, self.timeout_s)}
+        return {"power-off": self._power_off}
+
+    def _power_off(self) -> None:
+        open_pages.interrupt(self.cluster_dir, self.command(), goes_back=False)
+        power_off(self.cluster_dir, self.timeout_s)
 
     def is_committed(self) -> bool:
         return not is_up(self.cluster_dir)

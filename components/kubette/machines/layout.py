@@ -57,6 +57,11 @@ class Layout:
         return self.root / "lab.sock"
 
     @property
+    def page_sockets(self) -> Path:
+        """Return the directory in which each `kubette ui` has a socket."""
+        return self.root / "pages"
+
+    @property
     def lab_file(self) -> Path:
         """Return the record of the exercise that is set up. It belongs to the disks, so checkpoints include it."""
         return self.root / "lab.json"

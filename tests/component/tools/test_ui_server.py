@@ -17,9 +17,11 @@ from playwright.sync_api import WebSocketRoute, expect
 
 from harness.clusters.cluster import Cluster
 from harness.documents import page as pages
+from kubette.api.releases import NEWEST_MINOR
 from kubette.component_base import version
 from kubette.machines import layout, spec
-from kubette.tools.ui import actions, server, summaries
+from kubette.tools.ui import actions, feed, server, summaries
+from kubette.tools.ui.things import Node, Pod, Things
 
 ZONE_LABEL = "topology.kubernetes.io/zone"
 
@@ -127,7 +129,7 @@ def made_up(nodes: int, pods: int) -> dict[str, Any]:
             "metadata": {"name": f"hollow-{number:04}", "labels": {ZONE_LABEL: f"zone-{number % 2}"}},
             "status": {"conditions": ready, "allocatable": {"cpu": "4", "pods": "110"}},
         }
-        things[summaries.key("node", node)] = summaries.of("node", node)
+        things[summaries.key("node", node)] = summaries.of(Node, node, NEWEST_MINOR)
     container = {"name": "web", "resources": {"requests": {"cpu": "100m"}}}
     for number in range(pods):
         status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
@@ -136,8 +138,8 @@ def made_up(nodes: int, pods: int) -> dict[str, Any]:
             "spec": {"nodeName": f"hollow-{number % nodes:04}", "containers": [container]},
             "status": status,
         }
-        things[summaries.key("pod", pod)] = summaries.of("pod", pod)
-    return things
+        things[summaries.key("pod", pod)] = summaries.of(Pod, pod, NEWEST_MINOR)
+    return things | feed.derived(Things(things), 0.0)
 
 
 @pytest.mark.needs("chromium")
@@ -146,7 +148,7 @@ def test_a_thousand_nodes_are_a_few_groups_in_which_each_is_found(url: str) -> N
     news = {"hello": hello, "now": 2, "begins": 1, "revision": 1, "things": made_up(1000, 10_000)}
 
     def serve(route: WebSocketRoute) -> None:
-        route.send(json.dumps(news))
+        route.send(feed.encode(news).decode())
 
     with pages.chromium() as browser, pages.opened(browser, url) as page:
         page.route_web_socket("**/world", serve)
@@ -160,6 +162,11 @@ def test_a_thousand_nodes_are_a_few_groups_in_which_each_is_found(url: str) -> N
         assert page.locator("*").count() < 600
         if folder := os.environ.get("KUBETTE_PICTURES"):
             page.screenshot(path=f"{folder}/large.png")
+        page.get_by_role("searchbox").fill(" Zone-1  0399")
+        expect(page.locator(".zone").get_by_role("button")).to_have_count(1)
+        expect(zone).to_contain_text("500 nodes, 5,000 pods")
+        page.get_by_role("searchbox").fill("zone-7")
+        expect(page.locator(".picture")).to_contain_text("No pod, workload, node or zone matches “zone-7”.")
         page.get_by_role("searchbox").fill("web-7777")
         zone.get_by_role("button", name="hollow-0777").click()
         expect(page.get_by_role("region", name="Details")).to_contain_text("1 of 4")

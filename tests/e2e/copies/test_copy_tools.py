@@ -112,7 +112,7 @@ def test_the_page_follows_a_drain_until_a_budget_holds_it(copy: Cluster) -> None
         copy.kubectl("cordon", "b")
         expect(pages.region(page, "Drain of a")).to_contain_text("1 of 1 pod evicted")
         expect(pages.region(page, "Drain of a")).to_contain_text("Replacements, 0 of 1 ready")
-        pages.region(page, "Drain of b").get_by_role("button", name="web-b its budget allows 0").click()
+        pages.region(page, "Drain of b").get_by_role("button", name="web-b held by the budget web").click()
         pages.region(page, "Details").get_by_role("button", name="web allows 0").click()
         expect(pages.region(page, "Details")).to_contain_text("A drain may evict none of its healthy pods now")
         pages.judge_looks(page, "drain")

@@ -27,7 +27,7 @@ def take(target: Path) -> None:
                 page.get_by_role("button", name="Run", exact=True).click()
                 expect(page.get_by_text("Rules written on")).to_have_count(5)
                 page.get_by_role("button", name="Stop").click()
-                page.get_by_role("button", name="Clear the commands").click()  # room for more steps
+                page.get_by_role("button", name="Clear the commands that have ended").click()  # room for more steps
                 cluster("chaos", "partition", "controlplane03")
                 expect(page.get_by_role("table")).to_contain_text("no leader")
                 expect(page.get_by_text("quorum: 2 of 3")).to_be_visible()

@@ -18,6 +18,7 @@ DIRECTORIES = (
     "kubectl-cache",
     "logs",
     "machines",
+    "pages",
     "private-images",
     "programs",
     "python",

@@ -7,7 +7,7 @@ import signal
 from collections.abc import Callable, Collection
 
 from kubette.cluster import cluster_copy, kept_tmp, shutdown
-from kubette.cluster.access import open_shells
+from kubette.cluster.access import open_pages, open_shells
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report, session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
@@ -77,6 +77,7 @@ class Rollback(Operation):
         return layout.Layout(storage.scratch(self.cluster_dir))
 
     def _try_in_place(self) -> None:
+        open_pages.interrupt(self.cluster_dir, self.command(), goes_back=True)
         self.reason = self.reason or in_place.attempt(
             self.cluster_dir, self._stored.baseline, self.programs, desk=self.desk
         )

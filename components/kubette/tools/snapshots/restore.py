@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from kubette.cluster.access import open_pages
 from kubette.cluster.errors import CommandError, NotReadyError, PhaseError
 from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
@@ -223,6 +224,7 @@ class Restore(Operation):
         return max([*restored, *(modified for _, modified in now.values())], default=0)
 
     def _stop(self) -> None:
+        open_pages.interrupt(self.cluster_dir, "restore", goes_back=True)
         self._carry_out("stop-apiserver")
         self._carry_out("stop-etcd")
 

@@ -1,6 +1,6 @@
 """Pure: all that the page can do. Each action has a command line, which the page shows for copying.
 
-A line of kubectl is run as it is, and `calls` carries out the others.
+A line of kubectl is run as it is, unless it needs an editor. `calls` carries out the others.
 `{name}` is a value that the page gives; a part in brackets is left out when its value is empty.
 """
 
@@ -21,7 +21,7 @@ _CONTAINER = "{name} -n {namespace}[ -c {container}]"
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """One action of the page. With `only_shows`, it stops when nobody is watching. Otherwise it runs to completion."""
+    """One action of the page. With `only_shows`, it stops when nobody is watching. Any other is one of the `runs`."""
 
     line: str
     only_shows: bool = False
@@ -47,8 +47,10 @@ TABLE = {
     "logs": Action(f"kubectl logs {_CONTAINER} -f --tail=200", only_shows=True),
     "get": Action(f"kubectl get {_OBJECT} -o yaml", only_shows=True),
     "get-at": Action(f"kubette at {{revision}} get {_OBJECT} -o yaml", only_shows=True),
-    "replace": Action("kubectl replace -f -[ --dry-run={dry}]"),
-    "apply": Action("kubectl apply -f -[ --dry-run={dry}]"),
+    "edit": Action(f"kubectl edit {_OBJECT}"),
+    "check-edit": Action(f"kubectl edit {_OBJECT}", only_shows=True),
+    "apply": Action("kubectl apply -f -"),
+    "check-apply": Action("kubectl apply -f - --dry-run=server", only_shows=True),
     "why": Action("kubette why pod/{name} -n {namespace} -o json", only_shows=True),
     "doctor": Action("kubette doctor -o json", only_shows=True),
     "lab": Action("kubette lab {verb}[ {exercise}]"),

@@ -5,6 +5,7 @@ import contextlib
 import re
 from collections.abc import Callable, Mapping
 
+from kubette.api import releases
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Kind, Object
 from kubette.apimachinery.status import ApiError
@@ -17,21 +18,22 @@ from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools.ui import confirmations, summaries
-from kubette.tools.ui.world import Thing, World
+from kubette.tools.ui import confirmations, summaries, things
+from kubette.tools.ui.world import World
 
-SHOWN = (
-    resources.NODES,
-    resources.PODS,
-    resources.DEPLOYMENTS,
-    resources.STATEFULSETS,
-    resources.DAEMONSETS,
-    resources.SERVICES,
-    resources.PODDISRUPTIONBUDGETS,
-    resources.LEASES,
-)
+SHOWN: dict[Resource, type[things.ApiObject]] = {
+    resources.NODES: things.Node,
+    resources.PODS: things.Pod,
+    resources.DEPLOYMENTS: things.Deployment,
+    resources.REPLICASETS: things.ReplicaSet,
+    resources.STATEFULSETS: things.StatefulSet,
+    resources.DAEMONSETS: things.DaemonSet,
+    resources.SERVICES: things.Service,
+    resources.PODDISRUPTIONBUDGETS: things.Budget,
+    resources.LEASES: things.Lease,
+}
 # These are watched only in order to follow a request's journey.
-ON_THE_WAY = (resources.REPLICASETS, resources.JOBS, resources.ENDPOINTSLICES)
+ON_THE_WAY = (resources.JOBS, resources.ENDPOINTSLICES)
 ASK_EVERY_S = 2.0
 ASK_TIMEOUT_S = 5.0
 RENEW_S = 120.0
@@ -59,13 +61,15 @@ class ApiWatch:
     async def run(self) -> None:
         while True:
             try:
-                path = admin_kubeconfig.of_cluster(self._cluster_dir, self._cluster_dir.load())
-                await self._follow(kubeconfig.from_file(str(path)), path.stat().st_mtime_ns)
+                cluster = self._cluster_dir.load()
+                path = admin_kubeconfig.of_cluster(self._cluster_dir, cluster)
+                minor = releases.parse(cluster.kubernetes_version).minor
+                await self._follow(kubeconfig.from_file(str(path)), path.stat().st_mtime_ns, minor)
             except (CommandError, spec.SpecError, kubeconfig.KubeconfigError, OSError) as error:
                 self._say(str(error))
                 await asyncio.sleep(ASK_EVERY_S)
 
-    def _changed(self, key: str) -> None:
+    def _changed(self, key: str, _: object) -> None:
         if key.startswith(_DISTURBING):
             self._disturbed_at = SYSTEM_CLOCK.monotonic()
 
@@ -73,36 +77,38 @@ class ApiWatch:
         now = SYSTEM_CLOCK.wall()
         if not trouble:
             self._responded_at = now
-        api: Thing = {"kind": "api", "trouble": trouble, "unready": unready}
-        self._world.replace("api/", {"api/": {**api, "since": self._responded_at if trouble else None}}, now)
+        api = things.Api(trouble=trouble, unready=unready, since=self._responded_at if trouble else None)
+        self._world.replace(things.Api, [api], now)
 
     async def _ask(self, api: rest.Client) -> None:
         """Try a read that needs etcd's quorum. Its revision also shows whether etcd has gone back in time."""
         known = self._world.revision
         try:
             listed = await api.request("GET", resources.NAMESPACES.path(), {"limit": "1"}, timeout_s=ASK_TIMEOUT_S)
+            responded_at = SYSTEM_CLOCK.wall()
             unready = await _unready(api)
         except rest.FAILURES as error:
             self._say(str(error) or type(error).__name__)
             return
-        if not known:
-            self._world.revision = max(self._world.revision, _revision(listed))
-        elif _revision(listed) < known:
+        if _revision(listed) < known:
             self._world.rewind(_revision(listed), SYSTEM_CLOCK.wall())
+        else:
+            self._world.advance(_revision(listed), responded_at)
         self._say("", unready)
 
-    async def _follow(self, config: kubeconfig.ClientConfig, written_at_ns: int) -> None:
+    async def _follow(self, config: kubeconfig.ClientConfig, written_at_ns: int, minor: int) -> None:
         """Watch the API until the kubeconfig is written. Each boot writes it, and may take resource versions back."""
         async with rest.Client(config, user_agent="kubette-ui", resumes_watches=False) as api, tasks.Scope() as scope:
             self.api = api
             try:
                 for resource in (*SHOWN, *ON_THE_WAY):
                     if resource is not resources.LEASES:
-                        scope.start(self._reflect(Reflector(api, resource, _Sink(resource, self._world, self.taps))))
-                leaders = _Sink(resources.LEASES, self._world, self.taps)
+                        sink = _Sink(resource, self._world, self.taps, minor)
+                        scope.start(self._reflect(Reflector(api, resource, sink)))
+                leaders = _Sink(resources.LEASES, self._world, self.taps, minor)
                 for namespace, shown in (("kube-system", leaders), (confirmations.NODE_LEASES, None)):
-                    sink = _LeaseSink(self._cluster_dir, namespace, self.renewals, shown)
-                    scope.start(self._reflect(Reflector(api, resources.LEASES, sink, namespace)))
+                    leases = _LeaseSink(self._cluster_dir, namespace, self.renewals, shown)
+                    scope.start(self._reflect(Reflector(api, resources.LEASES, leases, namespace)))
                 while self._cluster_dir.kubeconfig.stat().st_mtime_ns == written_at_ns:
                     await self._ask(api)
                     await asyncio.sleep(ASK_EVERY_S)
@@ -136,23 +142,29 @@ async def _unready(api: rest.Client) -> str:
 
 
 class _Sink:
-    def __init__(self, resource: Resource, world: World, taps: list[Callable[[Resource, Object], None]]) -> None:
+    def __init__(
+        self, resource: Resource, world: World, taps: list[Callable[[Resource, Object], None]], minor: int
+    ) -> None:
         self._resource = resource
         self._world = world
         self._taps = taps
-        self._kind = resource.kind.lower()
+        self._minor = minor
+        self._kind = SHOWN.get(resource)
 
     def replace(self, objects: list[Object]) -> None:
-        if self._resource in SHOWN:
-            things = {summaries.key(self._kind, obj): summaries.of(self._kind, obj) for obj in objects}
-            self._world.replace(f"{self._kind}/", things, SYSTEM_CLOCK.wall(), max(map(_revision, objects), default=0))
+        if self._kind:
+            now = SYSTEM_CLOCK.wall()
+            self._world.replace(self._kind, [summaries.of(self._kind, obj, self._minor) for obj in objects], now)
+            if self._world.revision:  # The first one must be etcd's own. That of an old object may be compacted.
+                self._world.advance(max(map(_revision, objects), default=0), now)
 
     def apply(self, kind: str, obj: Object) -> None:
         for tap in self._taps:
             tap(self._resource, obj)
-        if self._resource in SHOWN:
-            thing = None if kind == "DELETED" else summaries.of(self._kind, obj)
-            self._world.put(summaries.key(self._kind, obj), thing, SYSTEM_CLOCK.wall(), _revision(obj))
+        if self._kind and kind == "DELETED":
+            self._world.remove(summaries.key(self._kind.kind, obj), SYSTEM_CLOCK.wall(), _revision(obj))
+        elif self._kind:
+            self._world.put(summaries.of(self._kind, obj, self._minor), SYSTEM_CLOCK.wall(), _revision(obj))
 
 
 class _LeaseSink:

@@ -24,10 +24,13 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.terminal import print_err, print_out
 from kubette.tools.ui.api_watch import ApiWatch
 from kubette.tools.ui.etcd_watch import EtcdWatch
+from kubette.tools.ui.evictions import EvictionLog
+from kubette.tools.ui.interruptions import Interruptions
 from kubette.tools.ui.machine_ports import MachinePorts
 from kubette.tools.ui.machine_sockets import MachineSockets
 from kubette.tools.ui.machine_watch import MachineWatch
 from kubette.tools.ui.recorder import Recorder
+from kubette.tools.ui.runs import Runs
 from kubette.tools.ui.server import Server
 from kubette.tools.ui.status_watch import StatusWatch
 from kubette.tools.ui.trials import Trials
@@ -75,9 +78,11 @@ async def _serve(
     ports = MachinePorts(sockets, lambda: machines.pids)
     etcd = EtcdWatch(cluster_dir, cluster, world, ports)
     recorder = Recorder(cluster_dir, cluster, world, (api, machines, etcd), ports)
-    server = Server(cluster_dir, cluster, world, api, recorder, token, dict(os.environ))
-    status = StatusWatch(cluster_dir, cluster, world, api, machines)
-    parts = [api.run, machines.run, etcd.run, recorder.run, status.run]
+    runs = Runs(world)
+    evictions = EvictionLog(world)
+    server = Server(cluster_dir, cluster, world, api, recorder, runs, token, dict(os.environ))
+    status = StatusWatch(cluster_dir, cluster, world, (api, machines), evictions)
+    parts = [api.run, machines.run, etcd.run, recorder.run, status.run, Interruptions(cluster_dir, runs, evictions).run]
     if cluster.abilities.runs_pods:
         parts += [status.scan, Trials(cluster_dir, world, server.has_pages).run]
     runner = web.AppRunner(

@@ -69,6 +69,16 @@ def _get_at(cluster_dir: layout.Layout, action: str, values: Values) -> int:
     return asyncio.run(kubectl.run(cluster_dir, _number(values, "revision"), words))
 
 
+def _edit(cluster_dir: layout.Layout, action: str, values: Values) -> int:
+    """The input is a JSON list of the text as it was loaded, and as it is now."""
+    from kubette.tools.ui import editing
+
+    client.Control(cluster_dir).close()
+    original, edited = json.load(sys.stdin)
+    print_out(editing.save(cluster_dir, original, edited, is_dry_run=action == "check-edit"))
+    return 0
+
+
 def _why(cluster_dir: layout.Layout, action: str, values: Values) -> int:
     from kubette.tools import why
 
@@ -103,6 +113,7 @@ CALLS = {
     **dict.fromkeys(("start", "resume"), _power),
     **dict.fromkeys(("journal", "container-logs", "ssh"), _on_machine),
     "get-at": _get_at,
+    **dict.fromkeys(("edit", "check-edit"), _edit),
     "why": _why,
     "doctor": _doctor,
     **dict.fromkeys(("lab", "exam"), _lab),

@@ -1,11 +1,10 @@
 """Pure: finds what the API says although nobody has confirmed it lately, or although the machine contradicts it.
 
-The API keeps the last status that it was given, however old that is. So the page adds three kinds of things:
-`stale/NODE` for a node whose kubelet has not reported, `expired/COMPONENT` for a leader's lease, and
-`absent/NAMESPACE/POD` for a pod that is said to run and has no process. Their times are the host's.
+The API keeps the last status that it was given, however old that is. So the page adds the things `Stale`, `Expired`
+and `Absent`.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from kubette.apimachinery import meta
@@ -13,7 +12,7 @@ from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 from kubette.tools.chaos.names import ELECTED
 from kubette.tools.ui import summaries
-from kubette.tools.ui.world import Thing
+from kubette.tools.ui.things import Absent, Api, Expired, Machine, Node, Pod, Process, Stale, Things
 
 NODE_LEASES = "kube-node-lease"
 LATE_SHARE = 0.6  # A kubelet renews its lease four times within the duration, so it has then missed two renewals.
@@ -55,59 +54,47 @@ class Renewals:
             self.note(lease, now - age_s)
 
 
-def of_kind(things: Mapping[str, Thing], *kinds: str) -> Iterator[Thing]:
-    return (thing for thing in things.values() if thing["kind"] in kinds)
-
-
-def stale(things: Mapping[str, Thing], renewals: Renewals, now: float) -> dict[str, Thing]:
-    """Return the nodes whose status, and whose pods' statuses, may be out of date."""
-    machines = {machine["node"]: machine for machine in of_kind(things, "machine")}
-    found = {}
-    for node in of_kind(things, "node"):
-        renewal = renewals.get(NODE_LEASES, node["name"])
+def stale(things: Things, renewals: Renewals, now: float) -> Iterator[Stale]:
+    """Yield the nodes whose status, and whose pods' statuses, may be out of date."""
+    machines = {machine.node: machine for machine in things.all(Machine)}
+    for node in things.all(Node):
+        renewal = renewals.get(NODE_LEASES, node.name)
         age_s = now - renewal.seen_at if renewal else 0.0
-        why = _silence(things, machines.get(node["name"]), renewal)
+        why = _silence(things, machines.get(node.name), renewal)
         is_late = bool(renewal and age_s > renewal.duration_s * LATE_SHARE)
         if renewal and is_late and not why:
             why = "its lease has expired" if age_s > renewal.duration_s else "its kubelet is late with its lease"
         if why:
-            since = renewal.seen_at if renewal else None
-            thing = {"kind": "stale", "name": node["name"], "since": since, "why": why, "isLate": is_late}
-            found[f"stale/{node['name']}"] = thing
-    return found
+            yield Stale(name=node.name, since=renewal.seen_at if renewal else None, why=why, is_late=is_late)
 
 
-def _silence(things: Mapping[str, Thing], machine: Thing | None, renewal: Renewal | None) -> str:
+def _silence(things: Things, machine: Machine | None, renewal: Renewal | None) -> str:
     """Return why a node cannot report now, if that is known before its lease shows it."""
     if machine is not None:
-        if machine["state"] != "running":
-            return f"its machine is {machine['state']}"
-        if things.get(f"process/{machine['name']}/kubelet", {}).get("state") == "dead":
+        if machine.state != "running":
+            return f"its machine is {machine.state}"
+        kubelet = things.one(Process, f"{machine.name}/kubelet")
+        if kubelet and kubelet.state == "dead":
             return "its kubelet does not run"
-    api = things.get("api/", {})
+    api = things.one(Api) or Api()
     # An overloaded server refuses reads, and may still take renewals and serve its watches.
-    is_renewed_since = renewal is not None and renewal.seen_at > (api.get("since") or 0.0) + _NOTICING_S
-    return "the API is unavailable" if api.get("trouble") and not is_renewed_since else ""
+    is_renewed_since = renewal is not None and renewal.seen_at > (api.since or 0.0) + _NOTICING_S
+    return "the API is unavailable" if api.trouble and not is_renewed_since else ""
 
 
-def expired(renewals: Renewals, now: float) -> dict[str, Thing]:
-    found = {}
+def expired(renewals: Renewals, now: float) -> Iterator[Expired]:
     for name in ELECTED:
         renewal = renewals.get("kube-system", name)
         if renewal and now - renewal.seen_at > renewal.duration_s:
-            found[f"expired/{name}"] = {"kind": "expired", "name": name, "since": renewal.seen_at}
-    return found
+            yield Expired(name=name, since=renewal.seen_at)
 
 
-def absent(things: Mapping[str, Thing], running: Collection[tuple[str, str, str]]) -> dict[str, Thing]:
-    """Return the pods that lack a process. `running` has the machine, the pod's key and the name of each container."""
-    machines = {machine["node"]: machine["name"] for machine in of_kind(things, "machine")}
-    found = {}
-    for pod in of_kind(things, "pod"):
-        machine = machines.get(pod["node"])
-        if machine is None or pod["status"] == "Terminating":
+def absent(things: Things, running: Collection[tuple[str, str, str]]) -> Iterator[Absent]:
+    """Yield the pods that lack a process. `running` has the machine, the pod's key and the name of each container."""
+    machines = {machine.node: machine.name for machine in things.all(Machine)}
+    for pod in things.all(Pod):
+        machine = machines.get(pod.node)
+        if machine is None or pod.is_deleted:
             continue
-        key = f"{pod['namespace']}/{pod['name']}"
-        if lacking := [name for name in pod["running"] if (machine, key, name) not in running]:
-            found[f"absent/{key}"] = {"kind": "absent", "name": key, "machine": machine, "containers": lacking}
-    return found
+        if lacking := [name for name in pod.running if (machine, pod.path, name) not in running]:
+            yield Absent(name=pod.name, namespace=pod.namespace, machine=machine, containers=lacking)

@@ -3,8 +3,8 @@
 import asyncio
 from collections.abc import Iterable
 
-from kubette.api import pod_resources
-from kubette.apimachinery import k8s, meta, selectors
+from kubette.api import drains, pod_resources
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources, rest
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
@@ -22,20 +22,19 @@ async def of_pod(api: rest.Client, namespace: str, name: str) -> dict[str, objec
         api.list_all(resources.PODDISRUPTIONBUDGETS, namespace),
         _usage(api, f"{_METRICS}/namespaces/{meta.namespace(pod)}/pods/{meta.name(pod)}"),
     )
-    return {"events": _latest(events), "usage": usage, "budgets": _budgets_by_pod([pod], budgets)}
+    keys = [summaries.key("poddisruptionbudget", budget) for budget in budgets if _selects(budget, pod)]
+    return {"events": _latest(events), "usage": usage, "budgets": keys}
 
 
 async def of_node(api: rest.Client, name: str) -> dict[str, object]:
     name = meta.name(await api.get(resources.NODES, "", name))
-    (events, _), (pods, _), (budgets, _), usage = await asyncio.gather(
+    (events, _), usage = await asyncio.gather(
         api.list_all(
             resources.EVENTS, "default", field_selector=f"involvedObject.kind=Node,involvedObject.name={name}"
         ),
-        api.list_all(resources.PODS, field_selector=f"spec.nodeName={name}", metadata_only=True),
-        api.list_all(resources.PODDISRUPTIONBUDGETS),
         _usage(api, f"{_METRICS}/nodes/{name}"),
     )
-    return {"events": _latest(events), "usage": usage, "budgets": _budgets_by_pod(pods, budgets)}
+    return {"events": _latest(events), "usage": usage}
 
 
 async def _usage(api: rest.Client, path: str) -> dict[str, int] | None:
@@ -68,12 +67,5 @@ def _seen_at(event: k8s.Event) -> float:
     return reading.event_time(event) or summaries.moment(meta.creation_timestamp(event))
 
 
-def _budgets_by_pod(pods: list[k8s.Pod], budgets: Iterable[k8s.PodDisruptionBudget]) -> dict[str, list[str]]:
-    """Return the keys of the budgets that select each pod, by the pod's key."""
-    found: dict[str, list[str]] = {}
-    for budget in budgets:
-        selector = selectors.from_label_selector(budget["spec"].get("selector"))
-        for pod in pods:
-            if meta.namespace(pod) == meta.namespace(budget) and selector.matches(meta.labels(pod)):
-                found.setdefault(summaries.key("pod", pod), []).append(summaries.key("poddisruptionbudget", budget))
-    return found
+def _selects(budget: k8s.PodDisruptionBudget, pod: k8s.Pod) -> bool:
+    return drains.Budget.of(budget).selector.matches(meta.labels(pod))

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 import ssl
 from pathlib import Path
 from typing import Any
@@ -14,7 +15,8 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.ui import machine_ports
 from kubette.tools.ui.journey import Entry
 from kubette.tools.ui.machine_ports import MachinePorts
-from kubette.tools.ui.world import Thing, World
+from kubette.tools.ui.things import Member
+from kubette.tools.ui.world import World
 
 ASK_EVERY_S = 0.5
 RELOAD_EVERY_S = 2.0
@@ -43,7 +45,7 @@ class EtcdWatch:
                     following[name] = scope.start(self._follow(name))
                 for name in following.keys() - names:
                     following.pop(name).cancel()
-                    self._world.put(f"member/{name}", None, SYSTEM_CLOCK.wall())
+                    self._world.remove(f"member/{name}", SYSTEM_CLOCK.wall())
                 await asyncio.sleep(RELOAD_EVERY_S)
                 with contextlib.suppress(spec.SpecError, OSError):  # A rollback may be replacing the files.
                     self._cluster = await asyncio.to_thread(self._cluster_dir.load)
@@ -57,32 +59,32 @@ class EtcdWatch:
         return []
 
     async def _follow(self, name: str) -> None:
-        key = f"member/{name}"
         while True:
             with contextlib.suppress(*machine_ports.FAILURES):
                 async with self._ports.session(name, self._tls(name)) as session:
                     self._sessions[name] = session
                     try:
                         while True:
-                            async with session.post(f"{self._url}/v3/maintenance/status", json={}) as answer:
-                                self._put(key, _member(name, await answer.json()))
+                            status = await self._call(session, "maintenance/status")
+                            self._put(_member(name, status, await self._call(session, "cluster/member/list")))
                             await asyncio.sleep(ASK_EVERY_S)
                     finally:
                         del self._sessions[name]
-            self._put(key, {**(self._world.things.get(key) or _member(name, {})), "role": "silent"})
+            known = self._world.things.one(Member, name)
+            self._put(dataclasses.replace(known, role="silent") if known else Member(name=name, role="silent"))
             await asyncio.sleep(ASK_EVERY_S)
 
-    def _put(self, key: str, member: Thing) -> None:
-        known = self._world.things.get(key)
+    async def _call(self, session: aiohttp.ClientSession, method: str) -> dict[str, Any]:
+        async with session.post(f"{self._url}/v3/{method}", json={}) as answer:
+            return dict(await answer.json())
+
+    def _put(self, member: Member) -> None:
+        known = self._world.things.one(Member, member.name)
         if known is None:
-            self._world.find(key, member, SYSTEM_CLOCK.wall())
+            self._world.find(member, SYSTEM_CLOCK.wall())
         else:
-            self._world.put(
-                key,
-                member,
-                SYSTEM_CLOCK.wall(),
-                is_counting=(known["role"], known["term"]) == (member["role"], member["term"]),
-            )
+            is_counting = (known.role, known.term, known.voters) == (member.role, member.term, member.voters)
+            self._world.put(member, SYSTEM_CLOCK.wall(), is_counting=is_counting)
 
     def _tls(self, name: str) -> ssl.SSLContext:
         """Skip verification: the CA would come from the same machine, and the dates follow that machine's clock."""
@@ -97,22 +99,20 @@ class EtcdWatch:
         return context
 
 
-def _member(name: str, status: dict[str, Any]) -> Thing:
+def _member(name: str, status: dict[str, Any], listed: dict[str, Any]) -> Member:
     header = status.get("header") or {}
     leader = str(status.get("leader", "0"))
-    role = (
-        "no leader"
-        if leader == "0"
-        else "leader"
-        if leader == str(header.get("member_id"))
-        else "learner"
-        if status.get("isLearner")
-        else "follower"
+    if leader == "0":
+        role = "no leader"
+    elif leader == str(header.get("member_id")):
+        role = "leader"
+    else:
+        role = "learner" if status.get("isLearner") else "follower"
+    return Member(
+        name=name,
+        role=role,
+        term=int(status.get("raftTerm") or 0),
+        commit=int(status.get("raftIndex") or 0),
+        revision=int(header.get("revision") or 0),
+        voters=sum(not each.get("isLearner") for each in listed.get("members") or ()),
     )
-    numbers = {"term": status.get("raftTerm"), "commit": status.get("raftIndex"), "revision": header.get("revision")}
-    return {
-        "kind": "member",
-        "name": name,
-        "role": role,
-        **{word: int(number or 0) for word, number in numbers.items()},
-    }

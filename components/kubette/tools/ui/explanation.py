@@ -10,7 +10,7 @@ from kubette.client import resources, rest
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import copies, finding, pod_states, reading
 from kubette.tools.doctor.conditions import pods, programs, scheduling
-from kubette.tools.doctor.facts import Copy, Facts
+from kubette.tools.doctor.facts import Copy, Facts, LogLine
 
 LOG_LINES = 8
 LOG_BYTES_MAX = 8192
@@ -44,11 +44,11 @@ async def of_pod(
         "secrets": secrets,
     }
     examine = copies.examine if of_copy else finding.examine
-    causes = examine(Facts(now, style="", objects=objects, copy=of_copy), _OF_PODS)
+    causes = examine(Facts(now, style="", objects=objects, logs=_for_doctor(pod, log), copy=of_copy), _OF_PODS)
     return {
         "events": warnings(events),
         "log": log,
-        "causes": [{"why": each.why, "remedy": each.remedy} for each in causes],
+        "causes": [{"what": each.what, "why": each.why, "remedy": each.remedy} for each in causes],
     }
 
 
@@ -65,6 +65,15 @@ def warnings(events: list[k8s.Event]) -> list[dict[str, object]]:
                 "count": count + lines.get(reason, {}).get("count", 0),
             }
     return list(lines.values())
+
+
+def _for_doctor(pod: k8s.Pod, log: dict[str, str] | None) -> dict[tuple[str, str, int], tuple[LogLine, ...]]:
+    """Return the log as that of its container's last run, from which the doctor quotes the cause."""
+    if log is None:
+        return {}
+    status = next(each for each in reading.container_statuses(pod) if each["name"] == log["container"])
+    run = meta.uid(pod), status["name"], status.get("restartCount", 0)
+    return {run: tuple(map(LogLine, log["text"].splitlines()))}
 
 
 def _as_waiting(pod: k8s.Pod) -> k8s.Pod:

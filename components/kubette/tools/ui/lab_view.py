@@ -10,6 +10,8 @@ from kubette.tools.lab.exercise import Exercise
 
 def document(cluster_dir: layout.Layout) -> dict[str, Any]:
     session = attempt.session_after_reset(cluster_dir)
+    if not session.cluster.abilities.runs_pods:
+        return {"refusal": "A copy runs no pods, so it has no exercises. Take them in a cluster from kubette up."}
     current = attempt.read(cluster_dir)
     record = exam_record.read(cluster_dir)
     view: dict[str, Any] = {"machine": session.cluster.first_server.name, "active": "", "exercises": []}
@@ -19,7 +21,7 @@ def document(cluster_dir: layout.Layout) -> dict[str, Any]:
         return {**view, "result": dataclasses.asdict(record.result(session.cluster.style))}
     if current:
         view["active"] = current.name
-        view["attempt"] = _of_attempt(current)
+        view["attempt"] = _of_attempt(current, attempt.is_being_set_up(cluster_dir, current))
     passed = course.passed()
     for name, one in library.load().items():
         view["exercises"].append({**_of_exercise(one), "state": passed.get(name, ""), "refusal": session.refusal(one)})
@@ -43,7 +45,7 @@ def _of_exercise(one: Exercise) -> dict[str, Any]:
     }
 
 
-def _of_attempt(current: attempt.Attempt) -> dict[str, Any]:
+def _of_attempt(current: attempt.Attempt, is_being_set_up: bool) -> dict[str, Any]:
     is_explained = current.has_passed and not current.source.is_scenario
     is_awaited = not current.is_set_up and current.source.is_outage
     return {
@@ -52,6 +54,7 @@ def _of_attempt(current: attempt.Attempt) -> dict[str, Any]:
         "givenHints": current.exercise.hints[: current.hints],
         "step": current.step + 1,
         "steps": len(current.source.documents),
+        "isBeingSetUp": is_being_set_up,
         "hasPassed": current.has_passed,
         "explanation": texts.unwrapped(current.exercise.explanation) if is_explained else "",
         "following": current.following if current.source.is_own else "",

@@ -2,9 +2,10 @@
 
 import asyncio
 import contextlib
+import dataclasses
 import re
 import signal
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from kubette.cluster import fault_journal
@@ -14,13 +15,14 @@ from kubette.component_base.node import init_client
 from kubette.machines import errors, layout, spec
 from kubette.machines.disk import replacements
 from kubette.machines.gateway import host_bindings
-from kubette.machines.statuses import PortStatus
+from kubette.machines.statuses import MachineStatus, PortStatus
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.tools import host_view
 from kubette.tools.check.processes import COMPONENTS
-from kubette.tools.ui.world import Thing, World
+from kubette.tools.ui.things import Balancer, Fault, Machine, Operation, Process
+from kubette.tools.ui.world import World
 
 Unit = dict[str, Any]
 
@@ -32,8 +34,8 @@ _LOG_OF_THE_SYSTEM = re.compile(r"cri:/var/log/pods/kube-system_(?P<pod>[^_]+)_.
 
 
 class _Status(NamedTuple):
-    machines: Sequence[Mapping[str, Any]]
-    faults: Sequence[Thing] = ()
+    machines: Sequence[MachineStatus]
+    faults: Sequence[Fault] = ()
     ports: Sequence[PortStatus] = ()
 
 
@@ -50,7 +52,7 @@ class MachineWatch:
         self.pids: dict[str, int] = {}
         self.taps: list[Callable[[str, Unit], None]] = []
         self._wake = asyncio.Event()
-        self._faults: tuple[object, list[Thing]] = (None, [])
+        self._faults: tuple[object, list[Fault]] = (None, [])
         self._node_names = {each.name: each.node_name for each in cluster.machines}
         self._operating_at = 0.0
         self._disks = self._disks_inode()
@@ -85,9 +87,9 @@ class MachineWatch:
             self._world.rewind(0, now)
         self._disks = disks
         self.pids = {each["name"]: each["pid"] for each in machines if each["state"] in ("running", "stopping")}
-        self._world.replace("fault/", {f"fault/{each['id']}": each for each in faults}, now)
-        self._world.replace("machine/", {f"machine/{each['name']}": self._machine(each) for each in machines}, now)
-        self._world.replace("balancer/", _balancers(ports), now)
+        self._world.replace(Fault, faults, now)
+        self._world.replace(Machine, map(self._machine, machines), now)
+        self._world.replace(Balancer, _balancers(ports), now)
         for name in (each["name"] for each in machines if each["state"] == "off"):
             self._lose_power(name, now)
 
@@ -99,22 +101,28 @@ class MachineWatch:
             return None
 
     def _look_for_operation(self) -> journal.Entry | None:
-        """Keep the thing `operation/` while one of kubette's commands works on the cluster."""
+        """Keep the thing `Operation` while one of kubette's commands works on the cluster."""
         now = SYSTEM_CLOCK.wall()
         entries = lock.under_way(self._cluster_dir)
         if not entries:
             is_between_boots = not self.pids and lock.is_held(self._cluster_dir)
             if abs(now - self._operating_at) > OPERATION_GAP_S and not is_between_boots:
-                self._world.put("operation/", None, now)
+                self._world.remove("operation/", now)
             return None
         self._operating_at = now
-        self._world.put("operation/", {"kind": "operation", "command": entries[-1].command}, now)
+        self._world.put(Operation(command=entries[-1].command), now)
         return entries[-1]
 
-    def _machine(self, status: Mapping[str, Any]) -> Thing:
-        shown = {name: status[name] for name in ("name", "role", "address", "state", "reason")}
-        node = self._node_names.get(status["name"], status["name"])
-        return {"kind": "machine", **shown, "node": node, "startedAt": status.get("startedAt", 0.0)}
+    def _machine(self, status: MachineStatus) -> Machine:
+        return Machine(
+            name=status["name"],
+            role=status["role"],
+            address=status["address"],
+            state=status["state"],
+            reason=status["reason"],
+            node=self._node_names.get(status["name"], status["name"]),
+            started_at=status.get("startedAt", 0.0),
+        )
 
     def _ask(self) -> _Status:
         try:
@@ -122,55 +130,53 @@ class MachineWatch:
             ports = get_in(status, "gateway", "ports") or ()
             return _Status(status["machines"], self._in_force(status["pid"]), ports)
         except (errors.ControlError, OSError):
-            stopped = {"state": "off", "pid": 0, "reason": "the cluster is stopped"}
-            machines = self._cluster.machines
-            return _Status(
-                [{"name": one.name, "role": one.role, "address": one.address, **stopped} for one in machines]
-            )
+            return _Status([_stopped(machine) for machine in self._cluster.machines])
 
-    def _in_force(self, supervisor: int) -> list[Thing]:
+    def _in_force(self, supervisor: int) -> list[Fault]:
         path = fault_journal.path(self._cluster_dir)
         version = supervisor, path.stat().st_size if path.exists() else 0
         if version != self._faults[0]:
-            fields = ("id", "fault", "machines", "peers", "component", "proof")
-            things = []
-            for fault in fault_journal.in_force(self._cluster_dir):
-                shown = {name: fault.get(name) for name in fields}
-                command = " ".join(map(self._with_full_names, fault["command"].split(" ")))
-                has_lapsed = fault["event"] == fault_journal.LAPSED
-                things.append({"kind": "fault", **shown, "command": command, "hasLapsed": has_lapsed})
-            self._faults = (version, things)
+            self._faults = (version, [self._fault(record) for record in fault_journal.in_force(self._cluster_dir)])
         return self._faults[1]
+
+    def _fault(self, record: fault_journal.Record) -> Fault:
+        return Fault(
+            name=str(record["id"]),
+            fault=record["fault"],
+            command=" ".join(map(self._with_full_names, record["command"].split(" "))),
+            machines=record.get("machines") or (),
+            peers=record.get("peers") or (),
+            component=record.get("component") or "",
+            proof=record.get("proof") or "",
+            has_lapsed=record["event"] == fault_journal.LAPSED,
+        )
 
     def _with_full_names(self, word: str) -> str:
         """Spell out short names such as `cp1`, so that the page has one name for each machine."""
         return ",".join(map(self._cluster.full_name, word.split(",")))
 
     def _lose_power(self, machine: str, now: float) -> None:
-        for key in (f"process/{machine}/{name}" for name in COMPONENTS):
-            if (process := self._world.things.get(key)) and process["state"] == "running":
-                self._world.put(key, {**process, "state": "dead", "ended": "ended with its machine", "crashes": 0}, now)
+        for process in self._world.things.all(Process):
+            if process.machine == machine and process.state == "running":
+                dead = dataclasses.replace(process, state="dead", ended="ended with its machine", crashes=0)
+                self._world.put(dead, now)
 
     async def _follow(self, machine: str, pid: int) -> None:
         """Follow a machine's units until its init closes the connection."""
         with contextlib.suppress(init_client.InitUnavailable, init_client.InitError, TimeoutError):
             async with init_client.connect(f"/proc/{pid}/root{init_client.SOCKET_PATH}") as init:
                 await init.call("Subscribe")
-                found = {}
+                found = []
                 self._active_units[machine] = set()
                 for unit in sorted(
                     await init.call("ListUnits"), key=lambda unit: unit.get("ExecMainStartTimestamp") or 0
                 ):
                     self._note_activity(machine, unit)
                     if process := await self._process(init, machine, unit):
-                        found[f"process/{machine}/{process['name']}"] = process
-                prefix = f"process/{machine}/"
-                gone = {
-                    key: thing
-                    for key, thing in self._world.things.items()
-                    if key.startswith(prefix) and thing["state"] == "dead"
-                }
-                self._world.replace(prefix, gone | found, SYSTEM_CLOCK.wall())
+                        found.append(process)
+                known = self._world.things.all(Process)
+                dead = [each for each in known if each.machine == machine and each.state == "dead"]
+                self._world.replace(Process, [*dead, *found], SYSTEM_CLOCK.wall(), within=f"{machine}/")
                 async for _, unit in init.events():
                     await self._unit_changed(init, machine, unit)
             self._wake.set()
@@ -186,19 +192,14 @@ class MachineWatch:
         for tap in self.taps:
             tap(machine, unit)
         if process := await self._process(init, machine, unit):
-            key = f"process/{machine}/{process['name']}"
-            known = self._world.things.get(key)
+            known = self._world.things.one(Process, process.path)
             # The exit of a replaced container must not overwrite its successor's state. Each exit is reported once.
-            if (
-                known is None
-                or process["state"] == "running"
-                or (known["unit"] == process["unit"] and known["state"] == "running")
-            ):
-                if process["state"] == "dead":
+            if known is None or process.state == "running" or (known.unit == process.unit and known.state == "running"):
+                if process.state == "dead":
                     self._look_for_operation()
-                self._world.put(key, process, SYSTEM_CLOCK.wall())
+                self._world.put(process, SYSTEM_CLOCK.wall())
 
-    async def _process(self, init: init_client.Connection, machine: str, unit: Unit) -> Thing | None:
+    async def _process(self, init: init_client.Connection, machine: str, unit: Unit) -> Process | None:
         """Return the component that a unit is: a service of that name, or such a container of a pod in kube-system."""
         is_container = unit["Description"].startswith(_CONTAINER)
         name = unit["Description"].removeprefix(_CONTAINER) if is_container else unit["Id"].removesuffix(".service")
@@ -208,35 +209,46 @@ class MachineWatch:
             or (is_container and unit["ActiveState"] == "activating")
         ):
             return None
-        known = self._world.things.get(f"process/{machine}/{name}") or {}
+        known = self._world.things.one(Process, f"{machine}/{name}") or Process(name=name, machine=machine, state="")
         if not is_container:
             pod = ""
             restarts = unit.get("NRestarts", 0)
-        elif known.get("unit") == unit["Id"]:
-            pod = known["pod"]
-            restarts = known["restarts"]
+        elif known.unit == unit["Id"]:
+            pod = known.pod
+            restarts = known.restarts
         else:
             pod, restarts = await _pod_of(init, unit)
         if is_container and not pod:
             return None
-        return {
-            "kind": "process",
-            "name": name,
-            "machine": machine,
-            "unit": unit["Id"],
-            "pod": pod,
-            "pid": unit.get("MainPID", 0),
-            "restarts": restarts,
-            **self._program(machine, name),
-            **_state(unit, known, SYSTEM_CLOCK.wall()),
-        }
+        program, owner = self._program(machine, name)
+        return dataclasses.replace(
+            _with_state(known, unit, SYSTEM_CLOCK.wall()),
+            unit=unit["Id"],
+            pod=pod,
+            pid=unit.get("MainPID", 0),
+            restarts=restarts,
+            program=program,
+            owner=owner,
+        )
 
-    def _program(self, machine: str, component: str) -> Thing:
-        """Say whose program a component is. Only a foreign one has an `owner`, which its chip shows."""
+    def _program(self, machine: str, component: str) -> tuple[str, str]:
+        """Return whose program a component is, and the owner of a foreign one."""
         if component == "containerd" and self._cluster.has_containerd:
-            return {"program": "the host's"}
+            return "the host's", ""
         program = replacements.selected(self._cluster_dir, machine, component)
-        return {"program": foreign_program.describe(program), **({"owner": program.owner} if program else {})}
+        return foreign_program.describe(program), program.owner if program else ""
+
+
+def _stopped(machine: spec.Machine) -> MachineStatus:
+    return MachineStatus(
+        name=machine.name,
+        role=machine.role,
+        address=machine.address,
+        state="off",
+        pid=0,
+        startedAt=0.0,
+        reason="the cluster is stopped",
+    )
 
 
 async def _pod_of(init: init_client.Connection, unit: Unit) -> tuple[str, int]:
@@ -249,19 +261,20 @@ async def _pod_of(init: init_client.Connection, unit: Unit) -> tuple[str, int]:
     return (found["pod"], int(found["attempt"])) if found else ("", 0)
 
 
-def _state(unit: Unit, known: Thing, now: float) -> Thing:
-    """Return whether a unit runs, how it has ended, and its crashes in a row. `known` is its previous thing."""
-    crashed_at = known.get("crashedAt", 0.0)
-    crashes = known.get("crashes", 0) if now - crashed_at < CRASHES_IN_A_ROW_S else 0
+def _with_state(known: Process, unit: Unit, now: float) -> Process:
+    """Update whether a process runs, how it has ended, and its crashes in a row."""
+    crashed_at = known.crashed_at
+    crashes = known.crashes if now - crashed_at < CRASHES_IN_A_ROW_S else 0
     if unit.get("MainPID"):
-        return {"state": "running", "ended": "", "hasCrashed": False, "crashes": crashes, "crashedAt": crashed_at}
+        return dataclasses.replace(known, state="running", ended="", has_crashed=False, crashes=crashes)
     is_stopped = unit.get("ExecMainCode") == "killed" and unit.get("ExecMainStatus") == signal.SIGTERM
     has_crashed = bool(unit.get("ExecMainStatus")) and not is_stopped
-    if has_crashed and known.get("state") == "running":
+    if has_crashed and known.state == "running":
         crashed_at = now
         crashes += 1
-    ended = _ending(unit)
-    return {"state": "dead", "ended": ended, "hasCrashed": has_crashed, "crashes": crashes, "crashedAt": crashed_at}
+    return dataclasses.replace(
+        known, state="dead", ended=_ending(unit), has_crashed=has_crashed, crashes=crashes, crashed_at=crashed_at
+    )
 
 
 def _ending(unit: Unit) -> str:
@@ -271,10 +284,7 @@ def _ending(unit: Unit) -> str:
     return f"exited with code {status}" if unit.get("ExecMainCode") else "was not started"
 
 
-def _balancers(ports: Sequence[PortStatus]) -> dict[str, Thing]:
-    """Return the load balancers that use only the nodes of their Service's pods, with those nodes."""
-    return {
-        f"balancer/{port['service']}": {"kind": "balancer", "name": port["service"], "nodes": port["machines"]}
-        for port in ports
-        if port.get("purpose") == host_bindings.LOAD_BALANCER_PORT and port.get("machines")
-    }
+def _balancers(ports: Sequence[PortStatus]) -> Iterator[Balancer]:
+    for port in ports:
+        if port.get("purpose") == host_bindings.LOAD_BALANCER_PORT and (nodes := port.get("machines")):
+            yield Balancer(name=port["service"], nodes=nodes)

@@ -25,13 +25,13 @@ from kubette.tools.ui.api_watch import ApiWatch
 from kubette.tools.ui.etcd_watch import EtcdWatch
 from kubette.tools.ui.machine_ports import MachinePorts
 from kubette.tools.ui.machine_watch import MachineWatch
+from kubette.tools.ui.things import Lease
 from kubette.tools.ui.world import World
 
 LOOK_EVERY_S = 0.2
 QUIET_S = 180.0  # A recording ends after this long without a new step.
 RECORDS_MAX = 3000  # It also ends at this many records of one kind.
 _ENTRIES_AGAIN = 32  # Recent entries are fetched again, because their records may have been incomplete.
-_LEASES = ("lease/kube-system/kube-scheduler", "lease/kube-system/kube-controller-manager")
 _SYNCED = re.compile(rf"^{journey.PROXY_METRIC}\S* (\S+)$", re.MULTILINE)
 
 
@@ -125,9 +125,7 @@ class Recorder:
                     for request in log.read()
                     if journey.is_change(request)
                 ]
-                records.leaders = {
-                    each["name"]: each["machine"] for key in _LEASES if (each := self._world.things.get(key))
-                }
+                records.leaders = {each.name: each.machine for each in self._world.things.all(Lease)}
                 if (steps := journey.tell(records)) != self.shown["steps"]:
                     last_step = SYSTEM_CLOCK.monotonic()
                     self._show(steps=steps)

@@ -1,7 +1,8 @@
 """Runs one action for the page, over a WebSocket of its own.
 
 The page sends `{"action", "values", "input", "size"}`, then keys as bytes and `{"size": [rows, columns]}`. It gets the
-output as bytes, then `{"code"}`, with an `error` if the command was not run.
+output as bytes, then `{"code"}`, with an `error` if the command was not run. An action that changes the cluster is also
+one of the `runs`, which every open page sees.
 """
 
 import asyncio
@@ -22,12 +23,13 @@ from aiohttp import WSMsgType, web
 from kubette.cluster.errors import CommandError
 from kubette.machines.host import official_kubectl
 from kubette.stdx import tasks
-from kubette.tools.ui import actions, calls
+from kubette.tools.ui import actions, calls, process_groups
+from kubette.tools.ui.runs import Runs, Tracked
 
 RUNNING_MAX = 32
 FIRST_WORD_TIMEOUT_S = 30.0
 CHANGE_TIMEOUT_S = 900.0  # longer than the slowest exercise
-END_TIMEOUT_S = 3.0
+TYPING_TIMEOUT_S = 3.0
 _CHUNK_BYTES = 1 << 16
 
 
@@ -37,8 +39,9 @@ class Runner:
     `kubeconfig` is in the cluster's directory. `lines` returns the actions' command lines as the page shows them.
     """
 
-    def __init__(self, kubeconfig: Path, lines: Callable[[], dict[str, str]]) -> None:
+    def __init__(self, kubeconfig: Path, lines: Callable[[], dict[str, str]], runs: Runs) -> None:
         self._kubeconfig = kubeconfig
+        self._runs = runs
         self._lines = lines
         self._kubectl = str(official_kubectl.checked())
         self._running = 0
@@ -69,13 +72,17 @@ class Runner:
         if name not in actions.TABLE:
             raise CommandError(f'unknown action "{name}"')
         action = actions.TABLE[name]
-        words = self._command(name, request.get("values") or {})
+        values = request.get("values") or {}
+        shown = actions.words(self._lines()[name], values)  # This also checks the values.
+        words = self._command(name, shown, values)
         if action.has_terminal:
             return await self._on_terminal(page, words, request.get("size") or (24, 80))
         given = str(request.get("input") or "").encode()
         process = await self._start(
             words, stdin=asyncio.subprocess.PIPE, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
         )
+        node = str(values["name"]) if name == "drain" else ""
+        tracked = None if action.only_shows else self._runs.begin(process, name, " ".join(shown), node)
         try:
             async with tasks.Scope() as scope, asyncio.timeout(None if action.only_shows else CHANGE_TIMEOUT_S):
                 assert process.stdin is not None
@@ -83,15 +90,18 @@ class Runner:
                 process.stdin.write(given)
                 process.stdin.close()
                 scope.start(_listen(page, process if action.only_shows else None))
-                await _pass_on(process.stdout, page)
+                await _pass_on(process.stdout, page, tracked)
                 return await process.wait()
         finally:
-            await _end(process)
+            try:
+                await process_groups.end(process)
+            finally:
+                if tracked:
+                    self._runs.end(tracked)
 
-    def _command(self, name: str, values: Mapping[str, object]) -> list[str]:
-        _, *arguments = actions.words(self._lines()[name], values)  # This also checks the values.
+    def _command(self, name: str, shown: Sequence[str], values: Mapping[str, object]) -> list[str]:
         if name not in calls.CALLS:
-            return [self._kubectl, *arguments]
+            return [self._kubectl, *shown[1:]]
         given = {key: str(value) for key, value in values.items() if value != ""}
         return _call(self._kubeconfig.parent.name, name, given)
 
@@ -110,11 +120,11 @@ class Runner:
             try:
                 async with tasks.Scope() as scope:
                     scope.start(_listen(page, process, os.dup(master)))
-                    await _pass_on(output, page)
+                    await _pass_on(output, page, None)
                     return await process.wait()
             finally:
                 transport.close()
-                await _end(process)
+                await process_groups.end(process)
 
     async def _start(self, words: Sequence[str], **streams: Any) -> asyncio.subprocess.Process:
         environment = {**os.environ, "PYTHONUNBUFFERED": "1", "TERM": "xterm-256color"}
@@ -135,7 +145,7 @@ async def output_of_call(cluster: str, name: str, values: Mapping[str, str]) -> 
     try:
         output, _ = await process.communicate()
     finally:
-        await tasks.uninterrupted(_end(process))
+        await tasks.uninterrupted(process_groups.end(process))
     return output.decode(errors="replace")
 
 
@@ -147,9 +157,11 @@ def _failed(text: str) -> dict[str, object]:
     return {"code": 1, "error": f"error: {text}"}
 
 
-async def _pass_on(output: asyncio.StreamReader, page: web.WebSocketResponse) -> None:
+async def _pass_on(output: asyncio.StreamReader, page: web.WebSocketResponse, tracked: Tracked | None) -> None:
     with contextlib.suppress(OSError):  # A closed terminal raises EIO.
         while chunk := await output.read(_CHUNK_BYTES):
+            if tracked:
+                tracked.print(chunk)
             with contextlib.suppress(ConnectionError):
                 await page.send_bytes(chunk)
 
@@ -164,18 +176,18 @@ async def _listen(
                 await _type(terminal, message.data)
             elif terminal is not None and process is not None and message.type is WSMsgType.TEXT:
                 _resize(terminal, json.loads(message.data).get("size"))
-                _signal(process, signal.SIGWINCH)  # This is not the process's controlling terminal.
+                process_groups.send(process, signal.SIGWINCH)  # This is not the process's controlling terminal.
     finally:
         if terminal is not None:
             os.close(terminal)
     if process is not None:
-        await _end(process)
+        await process_groups.end(process)
 
 
 async def _type(terminal: int, keys: bytes) -> None:
     """Write keys to the terminal, and drop those that the program does not read within seconds."""
     with contextlib.suppress(OSError):  # This includes TimeoutError.
-        async with asyncio.timeout(END_TIMEOUT_S):
+        async with asyncio.timeout(TYPING_TIMEOUT_S):
             while keys:
                 try:
                     keys = keys[os.write(terminal, keys) :]
@@ -185,16 +197,3 @@ async def _type(terminal: int, keys: bytes) -> None:
 
 def _resize(terminal: int, size: Sequence[int]) -> None:
     fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", *size, 0, 0))
-
-
-def _signal(process: asyncio.subprocess.Process, which: int) -> None:
-    if process.returncode is None:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, which)
-
-
-async def _end(process: asyncio.subprocess.Process) -> None:
-    for which in (signal.SIGTERM, signal.SIGKILL):
-        _signal(process, which)
-        with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(process.wait(), END_TIMEOUT_S)

@@ -21,6 +21,7 @@ from kubette.tools.ui.api_watch import ApiWatch
 from kubette.tools.ui.feed import Feed
 from kubette.tools.ui.recorder import Recorder
 from kubette.tools.ui.runner import Runner
+from kubette.tools.ui.runs import Runs
 from kubette.tools.ui.world import World
 
 PAGE = Path(__file__).with_name("page")
@@ -46,6 +47,7 @@ class Server:
         world: World,
         api: ApiWatch,
         recorder: Recorder,
+        runs: Runs,
         token: str,
         environment: dict[str, str],
     ) -> None:
@@ -54,9 +56,10 @@ class Server:
         self._world = world
         self._api = api
         self._recorder = recorder
+        self._runs = runs
         self._token = token
         self._environment = environment
-        self._runner = Runner(cluster_dir.kubeconfig, self._lines)
+        self._runner = Runner(cluster_dir.kubeconfig, self._lines, runs)
         self._files = {path.relative_to(PAGE).as_posix(): path for path in PAGE.rglob("*") if path.suffix in _TYPES}
         self._sockets: set[web.WebSocketResponse] = set()
         self._pages = 0
@@ -145,7 +148,7 @@ class Server:
                     "isCopy": self._cluster.is_copy,
                     "lines": self._lines(),
                 }
-                await Feed(page, self._world, self._recorder).serve(hello)
+                await Feed(page, self._world, self._recorder, self._runs).serve(hello)
         finally:
             self._pages -= 1
         return page

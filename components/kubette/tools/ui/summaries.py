@@ -4,19 +4,20 @@ What changes with every heartbeat is left out, so that a quiet cluster sends not
 cluster's clock.
 """
 
+import re
 import zlib
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import Any, TypedDict
 
 import orjson
 
-from kubette.api import pod_resources
+from kubette.api import drains, pod_resources, pod_status_text
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.machines.gateway.service_balancers import excluded_nodes
 from kubette.stdx.mappings import get_in
-
-Thing = dict[str, Any]
+from kubette.tools.ui import things
+from kubette.tools.ui.things import ApiObject, Workload
 
 POOL_LABEL = "kubette.io/pool"
 MESSAGE_CHARACTERS_MAX = 400
@@ -26,25 +27,31 @@ WARMING_S = 30.0
 _ID_DIGITS = 13
 _ZONE_LABEL = "topology.kubernetes.io/zone"
 _IDENTITY_LABEL = "apiserver.kubernetes.io/identity"
-_ON_ITS_WAY = ("Pending", "ContainerCreating", "PodInitializing", "Terminating", "SchedulingGated")
+_DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
+_ON_ITS_WAY = re.compile(r"Pending|SchedulingGated|Init:\d+/\d+|(Init:)?ContainerCreating|PodInitializing|NotReady")
+
+
+class _Identity(TypedDict):
+    name: str
+    namespace: str
+    created: float
 
 
 def key(kind: str, obj: Mapping[str, object]) -> str:
     return f"{kind}/{meta.key(obj)}"
 
 
-def of(kind: str, obj: Object) -> Thing:
-    """Summarize an API object for the page. `kind` is in lower case, as kubectl takes it."""
-    spec = obj.get("spec") or {}
-    status = obj.get("status") or {}
-    summarize = _BY_KIND.get(kind, _workload)
-    return {
-        "kind": kind,
-        "name": meta.name(obj),
-        "namespace": meta.namespace(obj),
-        "created": moment(meta.creation_timestamp(obj)),
-        **summarize(obj, spec, status),
-    }
+def of(kind: type[ApiObject], obj: Any, minor: int) -> ApiObject:
+    """Summarize an API object for the page. `minor` is the cluster's release, on which a pod's status depends."""
+    if kind is things.Pod:
+        return _pod(obj, minor)
+    if issubclass(kind, Workload):
+        return _workload(kind, obj)
+    return _BY_KIND[kind](obj)
+
+
+def _identity(obj: Mapping[str, object]) -> _Identity:
+    return {"name": meta.name(obj), "namespace": meta.namespace(obj), "created": moment(meta.creation_timestamp(obj))}
 
 
 def moment(timestamp: str | None) -> float:
@@ -57,43 +64,79 @@ def amounts(resources: pod_resources.Amounts) -> dict[str, int]:
     return {name: amount.milli_value if name == "cpu" else amount.value for name, amount in resources.items()}
 
 
-def _pod(pod: k8s.Pod, spec: k8s.PodSpec, status: k8s.PodStatus) -> Thing:
+def _pod(pod: k8s.Pod, minor: int) -> things.Pod:
+    spec = pod.get("spec") or {}
+    status = pod.get("status") or {}
     statuses = status.get("containerStatuses") or []
-    word, message = _pod_status(pod, status)
-    is_ready = meta.is_condition_true(pod, "Ready")
-    if word == "Running":
-        health = "ok" if is_ready else "waiting"
-    elif word == "Completed":
-        health = "done"
-    else:
-        health = "waiting" if word.removeprefix("Init:") in _ON_ITS_WAY else "failing"
-    owner = meta.controller_of(pod)
-    disruption = meta.condition(pod, "DisruptionTarget") or {}
+    text = pod_status_text.pod_text(pod, minor)
+    scheduled = meta.condition(pod, "PodScheduled") or {}
+    is_unschedulable = text.status == "Pending" and scheduled.get("reason") == "Unschedulable"
+    word = "Unschedulable" if is_unschedulable else text.status
+    health = _health(pod, word)
     has_ended = status.get("phase") in ("Succeeded", "Failed")
-    return {
-        "node": spec.get("nodeName", ""),
-        "status": word,
-        "message": message[:MESSAGE_CHARACTERS_MAX],
-        "health": health,
-        "ready": f"{sum(bool(each.get('ready')) for each in statuses)}/{len(spec.get('containers') or ())}",
-        "restarts": sum(each.get("restartCount", 0) for each in statuses),
-        "address": status.get("podIP", ""),
-        "owner": f"{owner['kind'].lower()}/{owner['name']}" if owner else "",
-        "workload": _workload_of(pod),
-        "hasEnded": has_ended,
-        "dueAt": _due_at(pod) if health == "waiting" else 0.0,
-        "crashedAt": max(map(_crashed_at, statuses), default=0.0),
-        "running": {each["name"]: _short_id(each) for each in statuses if get_in(each, "state", "running") is not None},
-        "images": [each.get("image", "") for each in spec.get("containers") or ()],
-        "requests": {} if has_ended else amounts(pod_resources.held(pod, "requests")),
-        "conditions": _conditions(pod),
-        "containers": [each["name"] for each in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))],
-        "evicted": disruption.get("reason", "")
-        if disruption.get("status") == "True"
-        else "Evicted"
-        if word == "Evicted"
-        else "",
-    }
+    containers = [each["name"] for each in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))]
+    blocking = _blocking_container(status)
+    usual = meta.annotations(pod).get(_DEFAULT_CONTAINER, "")
+    disruption = meta.condition(pod, "DisruptionTarget") or {}
+    evicted = disruption.get("reason", "") if disruption.get("status") == "True" else ""
+    return things.Pod(
+        **_identity(pod),
+        uid=meta.uid(pod),
+        labels=meta.labels(pod),
+        owner=_owner(pod),
+        node=spec.get("nodeName", ""),
+        status=word,
+        message=_message(pod, blocking)[:MESSAGE_CHARACTERS_MAX],
+        health=health,
+        ready=text.ready,
+        restarts=text.restarts,
+        address=status.get("podIP", ""),
+        images=[each.get("image", "") for each in spec.get("containers") or ()],
+        requests={} if has_ended else amounts(pod_resources.held(pod, "requests")),
+        conditions=_conditions(pod),
+        containers=containers,
+        container=blocking["name"] if blocking else usual if usual in containers else containers[0],
+        running={each["name"]: _short_id(each) for each in statuses if get_in(each, "state", "running") is not None},
+        is_ready=meta.is_condition_true(pod, "Ready"),
+        is_pending=status.get("phase") == "Pending",
+        is_deleted=meta.is_being_deleted(pod),
+        has_ended=has_ended,
+        is_mirror=drains.is_mirror(pod),
+        daemon_set=drains.daemon_set_of(pod),
+        due_at=_due_at(pod) if health == "waiting" else 0.0,
+        crashed_at=max(map(_crashed_at, statuses), default=0.0),
+        evicted=evicted or ("Evicted" if word == "Evicted" else ""),
+        evicted_at=moment(disruption.get("lastTransitionTime")),
+    )
+
+
+def _health(pod: k8s.Pod, word: str) -> str:
+    if meta.is_being_deleted(pod) or _ON_ITS_WAY.fullmatch(word):
+        return "waiting"
+    if word == "Running":
+        return "ok" if meta.is_condition_true(pod, "Ready") else "waiting"
+    if get_in(pod, "status", "phase") == "Succeeded":
+        return "done"
+    return "waiting" if word == "Completed" else "failing"  # Its container is started again.
+
+
+def _blocking_container(status: k8s.PodStatus) -> k8s.ContainerStatus | None:
+    """Return the first container that keeps a pod from being ready. An init container is ready when it has finished."""
+    statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
+    unready = [each for each in statuses if not each.get("ready")]
+    return next((each for each in unready if get_in(each, "state", "terminated", "exitCode") != 0), None)
+
+
+def _message(pod: k8s.Pod, blocking: k8s.ContainerStatus | None) -> str:
+    if meta.is_being_deleted(pod):
+        return ""
+    if get_in(pod, "status", "reason"):
+        return pod["status"].get("message", "")
+    if blocking is None:
+        return (meta.condition(pod, "PodScheduled") or {}).get("message", "")
+    if code := get_in(blocking, "state", "terminated", "exitCode"):
+        return f"{blocking['name']} ended with exit code {code}"
+    return get_in(blocking, "state", "waiting", "message") or ""
 
 
 def _short_id(container: k8s.ContainerStatus) -> str:
@@ -106,15 +149,9 @@ def _conditions(obj: Mapping[str, object]) -> list[list[str]]:
     return [[each["type"], each.get("status", ""), each.get("reason", "")] for each in conditions]
 
 
-def _workload_of(pod: k8s.Pod) -> str:
-    """Return the key of what controls the pod. A Deployment names its ReplicaSets after itself and a hash."""
-    owner = meta.controller_of(pod)
-    if owner is None:
-        return ""
-    suffix = "-" + meta.labels(pod).get("pod-template-hash", "")
-    if owner["kind"] == "ReplicaSet" and owner["name"].endswith(suffix):
-        return f"deployment/{meta.namespace(pod)}/{owner['name'].removesuffix(suffix)}"
-    return f"{owner['kind'].lower()}/{meta.namespace(pod)}/{owner['name']}"
+def _owner(obj: Mapping[str, object]) -> str:
+    owner = meta.controller_of(obj)
+    return f"{owner['kind'].lower()}/{meta.namespace(obj)}/{owner['name']}" if owner else ""
 
 
 def _due_at(pod: k8s.Pod) -> float:
@@ -145,41 +182,20 @@ def _crashed_at(container: k8s.ContainerStatus) -> float:
     return moment(ended.get("finishedAt")) if has_crashed else 0.0
 
 
-def _pod_status(pod: k8s.Pod, status: k8s.PodStatus) -> tuple[str, str]:
-    """Return the status that kubectl prints, or Unschedulable, and its message."""
-    if meta.is_being_deleted(pod):
-        return "Terminating", ""
-    if status.get("phase") == "Succeeded":
-        return "Completed", ""
-    if status.get("reason"):
-        return status["reason"], status.get("message", "")
-    scheduled = meta.condition(pod, "PodScheduled") or {}
-    if scheduled.get("status") == "False":
-        return scheduled.get("reason") or "Pending", scheduled.get("message", "")
-    for prefix, containers in (("Init:", status.get("initContainerStatuses")), ("", status.get("containerStatuses"))):
-        for container in containers or ():
-            state = container.get("state") or {}
-            if waiting := state.get("waiting"):
-                return prefix + (waiting.get("reason") or "Pending"), waiting.get("message", "")
-            if (ended := state.get("terminated")) and ended.get("exitCode"):
-                return prefix + (
-                    ended.get("reason") or "Error"
-                ), f"{container['name']} ended with exit code {ended['exitCode']}"
-    return status.get("phase") or "Pending", ""
-
-
-def _node(node: k8s.Node, spec: k8s.NodeSpec, status: k8s.NodeStatus) -> Thing:
-    return {
-        "ready": meta.is_condition_true(node, "Ready"),
-        "cordoned": bool(spec.get("unschedulable")),
-        "pool": meta.labels(node).get(POOL_LABEL, ""),
-        "zone": meta.labels(node).get(_ZONE_LABEL, ""),
-        "taints": [_taint(taint) for taint in spec.get("taints") or ()],
-        "isBalanced": not excluded_nodes.excluded([node]),
-        "allocatable": amounts(pod_resources.amounts(status.get("allocatable"))),
-        "conditions": _conditions(node),
-        "version": get_in(status, "nodeInfo", "kubeletVersion", default=""),
-    }
+def _node(node: k8s.Node) -> things.Node:
+    spec = node.get("spec") or {}
+    return things.Node(
+        **_identity(node),
+        ready=meta.is_condition_true(node, "Ready"),
+        cordoned=bool(spec.get("unschedulable")),
+        pool=meta.labels(node).get(POOL_LABEL, ""),
+        zone=meta.labels(node).get(_ZONE_LABEL, ""),
+        taints=[_taint(taint) for taint in spec.get("taints") or ()],
+        is_balanced=not excluded_nodes.excluded([node]),
+        allocatable=amounts(pod_resources.amounts(get_in(node, "status", "allocatable"))),
+        conditions=_conditions(node),
+        version=get_in(node, "status", "nodeInfo", "kubeletVersion", default=""),
+    )
 
 
 def _taint(taint: k8s.Taint) -> str:
@@ -187,43 +203,48 @@ def _taint(taint: k8s.Taint) -> str:
     return f"{taint['key']}{value}:{taint['effect']}"
 
 
-def _budget(budget: Object, spec: Object, status: Object) -> Thing:
-    return {
-        "rule": ", ".join(f"{name} {spec[name]}" for name in ("minAvailable", "maxUnavailable") if name in spec),
-        "allowed": status.get("disruptionsAllowed", 0),
-        "healthy": status.get("currentHealthy", 0),
-        "needed": status.get("desiredHealthy", 0),
-        "expected": status.get("expectedPods", 0),
-    }
+def _budget(budget: k8s.PodDisruptionBudget) -> things.Budget:
+    spec: Mapping[str, object] = budget.get("spec") or {}
+    rule = ", ".join(f"{name} {spec[name]}" for name in ("minAvailable", "maxUnavailable") if name in spec)
+    return things.Budget(**_identity(budget), rule=rule, status=drains.Budget.of(budget))
 
 
-def _workload(obj: Object, spec: Object, status: Object) -> Thing:
+def _workload(kind: type[Workload], obj: Object) -> Workload:
+    spec = obj.get("spec") or {}
+    status = obj.get("status") or {}
     template = spec.get("template") or {}
-    return {
-        "wanted": spec.get("replicas", status.get("desiredNumberScheduled", 0)),
-        "ready": status.get("readyReplicas", status.get("numberReady", 0)),
-        "images": [each.get("image", "") for each in get_in(template, "spec", "containers") or ()],
-        "template": zlib.crc32(orjson.dumps(template, option=orjson.OPT_SORT_KEYS)),
-    }
+    return kind(
+        **_identity(obj),
+        wanted=spec.get("replicas", status.get("desiredNumberScheduled", 0)),
+        images=[each.get("image", "") for each in get_in(template, "spec", "containers") or ()],
+        template=zlib.crc32(orjson.dumps(template, option=orjson.OPT_SORT_KEYS)),
+    )
 
 
-def _service(service: k8s.Service, spec: k8s.ServiceSpec, status: k8s.ServiceStatus) -> Thing:
+def _replica_set(replica_set: k8s.ReplicaSet) -> things.ReplicaSet:
+    return things.ReplicaSet(**_identity(replica_set), owner=_owner(replica_set))
+
+
+def _service(service: k8s.Service) -> things.Service:
+    spec = service.get("spec") or {}
     ports = [
         f"{port['port']}" + (f":{port['nodePort']}" if port.get("nodePort") else "") for port in spec.get("ports") or ()
     ]
-    return {"type": spec.get("type", ""), "address": spec.get("clusterIP", ""), "ports": ports}
+    return things.Service(
+        **_identity(service), type=spec.get("type", ""), address=spec.get("clusterIP", ""), ports=ports
+    )
 
 
-def _lease(lease: k8s.Lease, spec: k8s.LeaseSpec, status: object) -> Thing:
-    holder = spec.get("holderIdentity") or ""
+def _lease(lease: k8s.Lease) -> things.Lease:
+    holder = get_in(lease, "spec", "holderIdentity") or ""
     is_election = _IDENTITY_LABEL not in meta.labels(lease)  # Each API server has a lease to itself.
-    return {"holder": holder, "machine": holder.partition("_")[0], "isElection": is_election}
+    return things.Lease(**_identity(lease), holder=holder, machine=holder.partition("_")[0], is_election=is_election)
 
 
-_BY_KIND: dict[str, Callable[..., Thing]] = {
-    "pod": _pod,
-    "node": _node,
-    "service": _service,
-    "lease": _lease,
-    "poddisruptionbudget": _budget,
+_BY_KIND: dict[type[ApiObject], Callable[[Any], ApiObject]] = {
+    things.Node: _node,
+    things.ReplicaSet: _replica_set,
+    things.Service: _service,
+    things.Lease: _lease,
+    things.Budget: _budget,
 }

@@ -1,10 +1,8 @@
-"""Pure: decides the page's top line, which says whether the cluster works. It is the thing `verdict/`."""
-
-from collections.abc import Mapping
+"""Pure: decides the page's top line, which says whether the cluster works."""
 
 from kubette.tools.ui import problems
 from kubette.tools.ui.problems import BUSY, DEGRADED, FAILING, Problem
-from kubette.tools.ui.world import Thing
+from kubette.tools.ui.things import Listed, Operation, Things, Verdict
 
 OK = "ok"
 LISTED_MAX = 50
@@ -26,18 +24,15 @@ class Judge:
 
     def __init__(self) -> None:
         self._since: dict[tuple[str, str], float] = {}
-        self._failures: dict[str, Problem] = {}
+        self._failures: set[str] = set()
         self._level = BUSY
 
-    def judge(self, things: Mapping[str, Thing], now: float, unknown: str = "") -> Thing:
+    def judge(self, things: Things, now: float, unknown: str = "") -> Verdict:
         """Return the verdict. `unknown` says what has yet to be looked at before the cluster can be said to work."""
-        if operation := things.get("operation/"):
+        if operation := things.one(Operation):
             self._since = {}
-            return self._said(BUSY, f'"kubette {operation["command"]}" is under way.', [])
-        # What has failed is not mended by a new attempt to start it.
-        found = [
-            self._failures.get(each.id, each) if each.level == BUSY else each for each in problems.find(things, now)
-        ]
+            return self._said(BUSY, f'"kubette {operation.command}" is under way.', [])
+        found = [self._as_before(each) for each in problems.find(things, now)]
         self._since = {(each.id, each.level): self._since.get((each.id, each.level), now) for each in found}
         counted = [each for each in found if now - self._since[each.id, each.level] >= each.patience_s]
         if counted:
@@ -50,8 +45,16 @@ class Judge:
             return self._said(BUSY, unknown or "The cluster is changing.", [])
         return self._said(OK, "The cluster works.", [])
 
-    def _said(self, level: str, headline: str, counted: list[Problem]) -> Thing:
+    def _as_before(self, problem: Problem) -> Problem:
+        """What has failed is not mended by a new attempt to start it."""
+        return problem._replace(level=FAILING) if problem.id in self._failures and problem.level == BUSY else problem
+
+    def _said(self, level: str, headline: str, counted: list[Problem]) -> Verdict:
         self._level = level
-        self._failures = {each.id: each for each in counted if each.level == FAILING}
-        listed = [{"level": each.level, "text": each.text, "about": each.about} for each in counted[:LISTED_MAX]]
-        return {"kind": "verdict", "level": level, "headline": headline, "problems": listed, "count": len(counted)}
+        self._failures = {each.id for each in counted if each.level == FAILING}
+        listed = [
+            Listed(level=each.level, text=each.text, about=each.about, tried_at=each.tried_at)
+            for each in counted[:LISTED_MAX]
+        ]
+        alarms = sum(each.level != BUSY for each in counted)
+        return Verdict(level=level, headline=headline, problems=listed, count=len(counted), alarms=alarms)

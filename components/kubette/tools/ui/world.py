@@ -1,17 +1,16 @@
 """Pure: the cluster as the page sees it, now and at any moment since watching began.
 
-It is a flat table of *things* (`pod/default/web`, `process/node01/kubelet`), each a small dict that is replaced and
-never changed. The past is a log of what each change replaced. So a past moment is described only by its differences
-from the present, however large the cluster is.
+The present is a table of `things`. The past is a log of what each change replaced. So a past moment is described only
+by its differences from the present, however large the cluster is.
 """
 
 from collections import deque
-from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
 
 from kubette.tools.ui import marks
-
-Thing = dict[str, Any]
+from kubette.tools.ui.marks import Mark
+from kubette.tools.ui.things import Thing, Things
 
 # Beyond these limits, the oldest history is dropped.
 CHANGES_MAX = 50_000
@@ -20,9 +19,11 @@ COUNTING_S = 2.0  # The history samples a counter this often.
 FIRST_LOOK_S = 15.0
 _TICK_S = 1e-6
 
+Listener = Callable[[str, Thing | None], None]
+
 
 class Change(NamedTuple):
-    """One change of one thing. `revision` is the newest of the API that was known before it."""
+    """One change of one thing, or without a key, of the revision. `revision` is the newest that was known before it."""
 
     time: float
     revision: int
@@ -32,76 +33,83 @@ class Change(NamedTuple):
 
 
 class World:
-    """The things that the page shows, with their history. `listeners` get the key of every thing that changes."""
+    """The things that the page shows, with their history. `listeners` get each changed key, and what it had before."""
 
     def __init__(self, now: float, changes_max: int = CHANGES_MAX) -> None:
-        self.things: dict[str, Thing] = {}
-        self.marks: deque[Thing] = deque(maxlen=MARKS_MAX)
+        self.things = Things({})
+        self.marks: deque[Mark] = deque(maxlen=MARKS_MAX)
         self.revision = 0
         self.begins = now
-        self.listeners: list[Callable[[str], None]] = []
+        self.listeners: list[Listener] = []
         self._changes: deque[Change] = deque()
         self._changes_max = changes_max
         self._counted: dict[str, float] = {}
-        self._kinds_known: set[str] = set()
+        self._prefixes_known: set[str] = set()
         self._rewound_at = 0.0
 
-    def put(self, key: str, thing: Thing | None, now: float, revision: int = 0, is_counting: bool = False) -> None:
-        """Store `thing`, or remove the key if it is None. `is_counting` says that only a counter has changed."""
-        before = self.things.get(key)
-        if before == thing:
-            return
-        if not is_counting or now - self._counted.get(key, 0.0) >= COUNTING_S:
-            self._remember(key, before, now, is_counting)
-        if mark := marks.of(key, before, thing, self.things):
-            self.marks.append(
-                {
-                    "id": self.marks[-1]["id"] + 1 if self.marks else 1,
-                    "time": self._changes[-1].time,
-                    "about": key,
-                    **mark,
-                }
-            )
-        self.revision = max(self.revision, revision)
-        self._store(key, thing)
+    def put(self, thing: Thing, now: float, revision: int = 0, is_counting: bool = False) -> None:
+        """Store a thing. `is_counting` says that only a counter has changed."""
+        self._change(thing.key, thing, now, revision, is_counting)
 
-    def replace(self, prefix: str, things: Mapping[str, Thing], now: float, revision: int = 0) -> None:
-        """Replace all things whose keys have this prefix."""
-        if prefix not in self._kinds_known:
-            self._kinds_known.add(prefix)
-            for key, thing in things.items():
-                self.find(key, thing, now)
-        for key in [key for key in self.things if key.startswith(prefix) and key not in things]:
-            self.put(key, None, now)
-        for key, thing in things.items():
-            self.put(key, thing, now)
-        self.revision = max(self.revision, revision)
+    def remove(self, key: str, now: float, revision: int = 0) -> None:
+        self._change(key, None, now, revision, False)
+        self._counted.pop(key, None)
 
-    def knows(self, prefix: str) -> bool:
-        """Return whether the things with this prefix have ever been listed."""
-        return prefix in self._kinds_known
+    def replace(self, kind: type[Thing], things: Iterable[Thing], now: float, within: str = "") -> None:
+        """Replace all things of a kind, or those whose paths begin with `within`."""
+        by_key = {thing.key: thing for thing in things}
+        prefix = f"{kind.kind}/{within}"
+        if prefix not in self._prefixes_known:
+            self._prefixes_known.add(prefix)
+            for thing in by_key.values():
+                self.find(thing, now)
+        for old in self.things.all(kind):
+            if old.key not in by_key and old.path.startswith(within):
+                self.remove(old.key, now)
+        for thing in by_key.values():
+            self.put(thing, now)
+
+    def knows(self, kind: type[Thing]) -> bool:
+        """Return whether the things of a kind have ever been listed."""
+        return f"{kind.kind}/" in self._prefixes_known
+
+    def advance(self, revision: int, now: float) -> None:
+        """Take note of etcd's revision. A quiet moment needs its own, because etcd compacts that of the last change."""
+        if revision > self.revision:
+            self._remember("", None, now, True)
+            self.revision = revision
 
     def rewind(self, revision: int, now: float) -> None:
         """Take note that etcd's history was replaced. Earlier moments then have no revision, which `at` gives as 0."""
         self.revision = revision
         self._rewound_at = now
 
-    def find(self, key: str, thing: Thing, now: float) -> None:
+    def find(self, thing: Thing, now: float) -> None:
         """Store something that the first scan has found, without treating it as a new event.
 
         Unless that scan came late, it counts as present from the beginning.
         """
+        before = self.things.get(thing.key)
         if now - self.begins > FIRST_LOOK_S:
-            self._remember(key, self.things.get(key), now, False)
-        self._store(key, thing)
+            self._remember(thing.key, before, now, False)
+        self._store(thing.key, before, thing)
 
-    def _store(self, key: str, thing: Thing | None) -> None:
-        if thing is None:
-            del self.things[key]
-        else:
-            self.things[key] = thing
+    def _change(self, key: str, thing: Thing | None, now: float, revision: int, is_counting: bool) -> None:
+        before = self.things.get(key)
+        if before == thing:
+            return
+        if not is_counting or now - self._counted.get(key, 0.0) >= COUNTING_S:
+            self._remember(key, before, now, is_counting)
+        if said := marks.of(before, thing, self.things):
+            number = self.marks[-1].id + 1 if self.marks else 1
+            self.marks.append(Mark(id=number, time=self._changes[-1].time, about=key, kind=said[0], text=said[1]))
+        self.revision = max(self.revision, revision)
+        self._store(key, before, thing)
+
+    def _store(self, key: str, before: Thing | None, thing: Thing | None) -> None:
+        self.things.store(key, thing)
         for listener in self.listeners:
-            listener(key)
+            listener(key, before)
 
     def _remember(self, key: str, before: Thing | None, now: float, is_counting: bool) -> None:
         if is_counting:
@@ -119,8 +127,9 @@ class World:
         for change in reversed(self._changes):
             if change.time <= time:
                 break
-            different[change.key] = change.before
-            revision = change.revision
+            if change.key:
+                different[change.key] = change.before
+            revision = change.revision or revision  # Before the first response, no revision was known.
         return different, revision if time >= self._rewound_at else 0
 
     def neighbour(self, time: float, step: int) -> float | None:

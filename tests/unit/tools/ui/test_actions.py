@@ -47,7 +47,8 @@ def test_warnings_of_one_reason_are_one_line_in_the_newest_words() -> None:
 
 
 def test_each_action_is_either_kubectls_or_a_call():
-    assert set(calls.CALLS) == {name for name, action in actions.TABLE.items() if not action.line.startswith("kubectl")}
+    others = {name for name, action in actions.TABLE.items() if not re.match("kubectl (?!edit)", action.line)}
+    assert set(calls.CALLS) == others
 
 
 @pytest.mark.slow

@@ -1,7 +1,7 @@
 // What is open below the picture: a log, a terminal or the editor. The last two bring large libraries, which are loaded when they are first wanted.
 
 import { follow, lineOf } from "./commands.js";
-import { store, update } from "./store.js";
+import { setBench, store } from "./store.js";
 import { html, useEffect, useMemo, useRef } from "./vendor/preact.js";
 import { Awaited, Icon, Line, useAnswer } from "./widgets.js";
 
@@ -29,10 +29,7 @@ const TOOLS = {
 export function Bench() {
   const { kind, action, values, title } = store.bench;
   const opener = useMemo(() => document.activeElement, []);
-  const close = () => {
-    update({ bench: null });
-    opener?.focus();
-  };
+  const close = () => setBench(null) && opener?.focus();
   return html`<section class="bench" aria-label=${title}>
     <header>
       <h2>${title}</h2>

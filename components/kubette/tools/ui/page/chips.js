@@ -3,12 +3,22 @@
 import { ofPod } from "./states.js";
 import { select, store } from "./store.js";
 import { html, useMemo, useState } from "./vendor/preact.js";
-import { Icon, byName, count } from "./widgets.js";
+import { Icon, byName, count, groupBy } from "./widgets.js";
 
 const CHIPS_MAX = 30; // of one list, until more are asked for
 export const WORST_FIRST = { failing: 0, waiting: 1, paused: 2, stale: 3, ok: 4, forth: 5, done: 6 };
 
-export function Chip({ thing, state: [health, word], label = thing.name, note }) {
+const sharedNames = new WeakMap(); // of each kind's list
+
+/** Returns a thing's name, with its namespace if another namespace has such a thing too. */
+export function distinctName({ kind, name, namespace }) {
+  if (!namespace) return name;
+  const list = store.things.list(kind);
+  if (!sharedNames.has(list)) sharedNames.set(list, new Set([...groupBy(list, (each) => each.name)].filter(([, some]) => some.length > 1).map(([each]) => each)));
+  return sharedNames.get(list).has(name) ? `${namespace}/${name}` : name;
+}
+
+export function Chip({ thing, state: [health, word], label = distinctName(thing), note }) {
   const classes = ["chip", thing.kind, health, store.lit === thing.key && "lit", thing.namespace === "kube-system" && "system"];
   const restarts = thing.restarts > 0 && count(thing.restarts, "restart");
   const title = `${thing.namespace ? `${thing.namespace}/` : ""}${thing.name}: ${word}${restarts ? `, ${restarts}` : ""}`;
@@ -21,7 +31,7 @@ export function Chip({ thing, state: [health, word], label = thing.name, note })
 export const More = ({ number, onClick }) => number > 0 && html`<button class="chip more" onClick=${onClick}>${number.toLocaleString("en")} more</button>`;
 
 /** A list that may be very long: what is in trouble stands first once it is cut. */
-export function Chips({ items, stateOf, noteOf = (_, [health, word]) => (health === "ok" ? "" : word), labelOf = (thing) => thing.name, limit = CHIPS_MAX }) {
+export function Chips({ items, stateOf, noteOf = (_, [health, word]) => (health === "ok" ? "" : word), labelOf = distinctName, limit = CHIPS_MAX }) {
   const [more, setMore] = useState(0);
   const named = useMemo(() => [...items].sort(byName), [items]);
   const rows = named.map((thing) => ({ thing, state: stateOf(thing) }));
@@ -31,5 +41,8 @@ export function Chips({ items, stateOf, noteOf = (_, [health, word]) => (health 
     <${More} number=${rows.length - limit - more} onClick=${() => setMore(more + 100)} />
   </div>`;
 }
+
+/** Returns the things with these keys. */
+export const thingsOf = (keys) => keys.flatMap((key) => store.things.get(key) ?? []);
 
 export const Pods = ({ pods, ...rest }) => html`<${Chips} items=${pods} stateOf=${(pod) => ofPod(store.things, pod)} ...${rest} />`;

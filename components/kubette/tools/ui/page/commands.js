@@ -1,8 +1,7 @@
-// Whatever the page does is a command line of the server's table (actions.py). Here it is filled in, run and remembered.
+// Whatever the page does is a command line of the server's table (actions.py). Here it is filled in and run.
 
 import { openSocket, store, update } from "./store.js";
 
-const REMEMBERED_MAX = 20;
 const OUTPUT_CHARACTERS_MAX = 200000;
 
 /** Returns a value as one word for a shell, as stdx/shell_quoting.py does. A name in a cluster may contain anything. */
@@ -20,7 +19,7 @@ export function lineOf(action, values = {}) {
   return store.hello.lines[action].replace(/\[([^\]]*)\]/g, (_, part) => (isGiven(part) ? part : "")).replace(blank, (_, name) => quoted(values[name] ?? ""));
 }
 
-/** Starts a command. `ended` resolves with its exit code; `onBytes` gets all that it prints, and why it was not run. */
+/** Starts a command. `ended` resolves with its exit `code`, and an `error` if it was not run. `onBytes` gets all that it prints, and that error. */
 export function begin(action, values, onBytes, more = {}) {
   const socket = openSocket("run");
   const say = (text) => onBytes(new TextEncoder().encode(`${text}\r\n`));
@@ -33,11 +32,11 @@ export function begin(action, values, onBytes, more = {}) {
       const { code, error } = JSON.parse(data);
       isOver = true;
       if (error) say(error);
-      resolve(code);
+      resolve({ code, error });
     };
     socket.onclose = () => {
       if (!isOver) say("error: the connection to kubette ui was lost");
-      resolve(1);
+      resolve({ code: 1 });
     };
   });
   const send = (data) => socket.readyState === WebSocket.OPEN && socket.send(data);
@@ -48,7 +47,7 @@ export function begin(action, values, onBytes, more = {}) {
   return { ended, send, stop };
 }
 
-/** A command whose output is text: `{line, output, code}`, which fills as it runs. */
+/** A command whose output is text: `{line, output, code}`, which fills as it runs. The server lists it as a run if it changes the cluster. */
 export function follow(action, values = {}, input = "") {
   const decoder = new TextDecoder();
   const command = { line: lineOf(action, values), output: "", code: null };
@@ -59,19 +58,19 @@ export function follow(action, values = {}, input = "") {
   };
   const { ended, stop } = begin(action, values, print, { input });
   command.stop = stop;
-  command.done = ended.then((code) => {
-    command.code = code;
+  command.done = ended.then((ending) => {
+    Object.assign(command, ending);
     update();
     return command;
   });
   return command;
 }
 
-/** The same for what a click changes: it is listed under "Commands". */
-export function perform(action, values, input) {
-  const command = follow(action, values, input);
-  update({ commands: [command, ...store.commands].slice(0, REMEMBERED_MAX) });
-  return command;
+/** The same for a click. A command that the server refuses never becomes a run, so the page keeps it. */
+export async function perform(action, values) {
+  update({ refused: null });
+  const command = await follow(action, values).done;
+  if (command.error) update({ refused: command });
 }
 
 /** The document that a command with `-o json` has printed; else its complaint is thrown. */

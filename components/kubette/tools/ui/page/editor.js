@@ -1,15 +1,15 @@
 // YAML with the schema's help: what the field at the cursor means, and which fields there are. The API server judges it.
 
-import { follow, lineOf, perform } from "./commands.js";
+import { follow, lineOf } from "./commands.js";
 import { Schema, keyOf, parentsOf, typeOfText } from "./schema.js";
-import { ask, store } from "./store.js";
+import { ask, mayDropText, store, update } from "./store.js";
 import * as codemirror from "./vendor/editor.js";
 import { html, useEffect, useRef, useState } from "./vendor/preact.js";
 import { Line, Outcome } from "./widgets.js";
 
 const NEW = "apiVersion: v1\nkind: Pod\nmetadata:\n  name: hello\nspec:\n  containers:\n    - name: hello\n      image: nginx\n";
 
-function makeView(parent, onHelp) {
+function makeView(parent, onHelp, onChange) {
   const documents = new Map();
 
   async function placeOf(state, position) {
@@ -50,6 +50,7 @@ function makeView(parent, onHelp) {
     codemirror.autocompletion({ override: [complete], icons: false }),
     codemirror.keymap.of([...codemirror.defaultKeymap, ...codemirror.historyKeymap]),
     codemirror.EditorView.updateListener.of(help),
+    codemirror.EditorView.updateListener.of(({ docChanged }) => docChanged && onChange()),
     codemirror.EditorView.contentAttributes.of({ "aria-label": "YAML", tabindex: "0" }),
   ];
   return new codemirror.EditorView({ parent, extensions });
@@ -59,24 +60,40 @@ export function Editor({ action, values }) {
   const [parent, view] = [useRef(), useRef()];
   const [help, setHelp] = useState({ path: "", text: "" });
   const [command, setCommand] = useState(null);
-  const saving = action === "get" ? "replace" : "apply";
-  const fill = (text) => view.current.dispatch({ changes: { from: 0, to: view.current.state.doc.length, insert: text } });
+  const saved = useRef(""); // the text as the cluster has last had it, from which a patch is made
+  const saving = action === "get" ? "edit" : "apply";
+  const text = () => view.current.state.doc.toString();
+  const noteChange = () => view.current.dom.isConnected && update({ hasUnsavedText: text() !== saved.current });
 
-  async function load() {
-    const got = await follow(action, values).done;
-    if (got.code) setCommand(got);
-    else fill(got.output);
+  function fill(insert) {
+    saved.current = insert;
+    view.current.dispatch({ changes: { from: 0, to: view.current.state.doc.length, insert } });
   }
 
-  async function save(dry) {
-    const made = perform(saving, { dry }, view.current.state.doc.toString());
+  /** Whatever the user types meanwhile stays. */
+  async function load() {
+    const before = text();
+    const got = await follow(action, values).done;
+    if (got.code) setCommand(got);
+    else if (text() === before) fill(got.output.replace(/^(Warning: .*\n)+/, ""));
+  }
+
+  function send(how) {
+    const made = follow(how, values, saving === "edit" ? JSON.stringify([saved.current, text()]) : text());
     setCommand(made);
-    // The next change must name the new resourceVersion.
-    if ((await made.done).code === 0 && !dry && action === "get") load();
+    return made.done;
+  }
+
+  async function save() {
+    const sent = text();
+    if ((await send(saving)).code !== 0) return;
+    saved.current = sent;
+    noteChange();
+    if (saving === "edit" && text() === sent) load();
   }
 
   useEffect(() => {
-    view.current = makeView(parent.current, setHelp);
+    view.current = makeView(parent.current, setHelp, noteChange);
     if (action === "get") load();
     else fill(NEW);
     view.current.focus();
@@ -88,11 +105,11 @@ export function Editor({ action, values }) {
     <div class="text" ref=${parent}></div>
     <div class="help" tabindex="0" role="group" aria-label="The schema's help">
       <div class="controls">
-        <button class="primary" disabled=${isOff} onClick=${() => save("")}>Save</button>
-        <button disabled=${isOff} onClick=${() => save("server")}>Check</button>
-        ${action === "get" && html`<button onClick=${load}>Reload</button>`}
+        <button class="primary" disabled=${isOff} onClick=${() => save()}>Save</button>
+        <button disabled=${isOff} onClick=${() => send(`check-${saving}`)}>Check</button>
+        ${action === "get" && html`<button onClick=${() => mayDropText() && load()}>Reload</button>`}
       </div>
-      <div aria-live="polite">${command ? html`<${Outcome} command=${command} />` : html`<${Line} text=${lineOf(saving)} />`}</div>
+      <div aria-live="polite">${command ? html`<${Outcome} command=${command} />` : html`<${Line} text=${lineOf(saving, values)} />`}</div>
       <p><code>${help.path}</code> <span class="quiet">${help.type}</span></p>
       <p class="task">${help.text}</p>
       <p class="quiet">Ctrl-Space lists the fields.</p>

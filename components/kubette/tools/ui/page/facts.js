@@ -1,11 +1,11 @@
 // What the panels say about a pod, a node and a budget. The events and the usage are asked for, so the past has none.
 
-import { Chip } from "./chips.js";
-import { allocation, amount, amounts } from "./resources.js";
-import { absenceOf, ofBudget, ofNode, ofWorkload } from "./states.js";
+import { Chip, thingsOf } from "./chips.js";
+import { amount, amounts } from "./resources.js";
+import { absenceOf, occupancyOf, ofBudget, ofNode, ofWorkload } from "./states.js";
 import { ask, store } from "./store.js";
 import { html } from "./vendor/preact.js";
-import { Awaited, Badge, Icon, Share, age, useAnswer } from "./widgets.js";
+import { Awaited, Badge, Icon, Share, age, named, useAnswer } from "./widgets.js";
 
 const ASK_EVERY_S = 5;
 
@@ -64,11 +64,11 @@ function NodeChip({ name }) {
 export function PodFacts({ pod, choice, children }) {
   const { things } = store;
   const answer = useDetails(`pod/${pod.namespace}/${pod.name}`);
-  const workload = things.get(pod.workload);
-  const budgets = (answer.value?.budgets[pod.key] ?? []).flatMap((key) => things.get(key) ?? []);
+  const workload = things.get(things.workloadOf(pod));
+  const budgets = thingsOf(answer.value?.budgets ?? []);
   const rows = {
     Node: pod.node && html`<${NodeChip} name=${pod.node} />`,
-    Owner: workload?.wanted === undefined ? pod.owner : html`<${Chip} thing=${workload} state=${ofWorkload(things, workload)} note="${workload.kind} ${ofWorkload(things, workload)[1]}" />`,
+    Owner: workload?.wanted === undefined ? named(things.workloadOf(pod)) : html`<${Chip} thing=${workload} state=${ofWorkload(things, workload)} note="${workload.kind} ${ofWorkload(things, workload)[1]}" />`,
     Budget: budgets.length > 0 && budgets.map((budget) => html`<${Chip} thing=${budget} state=${ofBudget(things, budget)} note=${ofBudget(things, budget)[1]} />`),
     Images: lines(pod.images),
     Age: ageOf(pod.created),
@@ -84,7 +84,7 @@ export function PodFacts({ pod, choice, children }) {
   return html`<${Absence} pod=${pod} /><${Silence} node=${pod.node} /><${Facts} rows=${rows} />${children}<${Events} answer=${answer} />`;
 }
 
-export function NodeFacts({ node, pods, children }) {
+export function NodeFacts({ node, children }) {
   const answer = useDetails(`node/${node.name}`);
   const rows = {
     Zone: node.zone || "none",
@@ -97,7 +97,7 @@ export function NodeFacts({ node, pods, children }) {
   return html`<${Silence} node=${node.name} /><${Facts} rows=${rows} />
     <h3>Requested by its pods</h3>
     <ul class="shares">
-      ${allocation(node, pods).map(({ name, requested, allocatable }) => html`<li>
+      ${occupancyOf(store.things, node).shares.map(({ name, requested, allocatable }) => html`<li>
         <span>${name}</span><${Share} label=${name} value=${requested} max=${allocatable}>${amount(name, requested)} of ${amount(name, allocatable)}<//>
       </li>`)}
     </ul>
@@ -105,7 +105,7 @@ export function NodeFacts({ node, pods, children }) {
 }
 
 export function BudgetFacts({ budget }) {
-  const { rule, allowed, healthy, needed, expected } = budget;
-  const effect = allowed > 0 ? `A drain may evict ${allowed} of its pods now.` : expected ? "A drain may evict none of its healthy pods now, and has to wait." : "It selects no pod.";
-  return html`<p>${effect}</p><${Facts} rows=${{ Rule: rule, "Healthy pods": `${healthy} of ${expected}`, Needed: needed, Age: ageOf(budget.created) }} />`;
+  const { allowed, healthy, needed, expected, failure } = budget.status;
+  const effect = failure ? `It cannot be worked out, so a drain has to wait: ${failure}` : allowed > 0 ? `A drain may evict ${allowed} of its pods now.` : expected ? "A drain may evict none of its healthy pods now, and has to wait." : "It selects no pod.";
+  return html`<p>${effect}</p><${Facts} rows=${{ Rule: budget.rule, "Healthy pods": `${healthy} of ${expected}`, Needed: needed, Age: ageOf(budget.created) }} />`;
 }

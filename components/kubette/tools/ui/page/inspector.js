@@ -42,7 +42,7 @@ function Faults({ faults }) {
   return faults.map((fault) => html`<div class="fault" key=${fault.key}>
     <p class="harm"><${Icon} name="fault" />${fault.command.replace("kubette chaos ", "")}</p>
     <p class="quiet">${fault.proof}</p>
-    <${Action} label="Heal" action="heal" values=${{ id: fault.id }} />
+    <${Action} label="Heal" action="heal" values=${{ id: fault.name }} />
   </div>`);
 }
 
@@ -50,7 +50,7 @@ function NodePart({ node }) {
   const all = store.things.list("pod");
   const pods = useMemo(() => all.filter((pod) => pod.node === node.name), [all]);
   return html`<h3>Node</h3>
-    <${NodeFacts} node=${node} pods=${pods}>
+    <${NodeFacts} node=${node}>
       ${node.cordoned && html`<${Action} label="Uncordon" action="uncordon" values=${{ name: node.name }} />`}
       <${Action} label="Drain" action="drain" values=${{ name: node.name }} isHarmful />
       <${Yaml} ...${node} />
@@ -103,9 +103,10 @@ function ProcessView({ thing }) {
 }
 
 function PodView({ thing }) {
-  const [container, setContainer] = useState("");
+  const [chosen, setContainer] = useState("");
+  const container = thing.containers.length > 1 ? chosen || thing.container : "";
   const { kind, name, namespace } = thing;
-  const choice = html`<select aria-label="Container" value=${container || thing.containers[0]} onChange=${(event) => setContainer(event.target.value)}>
+  const choice = html`<select aria-label="Container" value=${container} onChange=${(event) => setContainer(event.target.value)}>
     ${thing.containers.map((each) => html`<option>${each}</option>`)}
   </select>`;
   return html`<${Head} kind="pod in ${namespace}" title=${name} state=${ofPod(store.things, thing)} />
@@ -121,8 +122,9 @@ function PodView({ thing }) {
 
 function WorkloadView({ thing }) {
   const [replicas, setReplicas] = useState(String(thing.wanted));
+  useEffect(() => setReplicas(String(thing.wanted)), [thing.wanted]);
   const values = { kind: thing.kind, name: thing.name, namespace: thing.namespace };
-  const pods = store.things.list("pod").filter((pod) => pod.workload === thing.key);
+  const pods = store.things.list("pod").filter((pod) => store.things.workloadOf(pod) === thing.key);
   return html`<${Head} kind="${thing.kind} in ${thing.namespace}" title=${thing.name} state=${ofWorkload(store.things, thing)} />
     <${Facts} rows=${{ Images: thing.images.join(", "), Age: ageOf(thing.created) }} />
     ${thing.kind !== "daemonset" && html`<${Action} label="Scale" action="scale" values=${{ ...values, replicas }} isDisabled=${!/^\d+$/.test(replicas)}>

@@ -1,7 +1,7 @@
 // What the course and the exam share: the lab's state, its commands, and the text of a task.
 
 import { follow } from "./commands.js";
-import { ask, store, update } from "./store.js";
+import { ask, setBench, store, update } from "./store.js";
 import { html, useEffect } from "./vendor/preact.js";
 import { Action, Outcome, Text } from "./widgets.js";
 
@@ -10,6 +10,11 @@ const MAY_BOOT = ["start", "reset", "exam"];
 
 export const lab = { answer: {}, askedAt: 0, last: null, verb: "", isBusy: false };
 let asked = 0;
+
+export const isOfLab = (run) => ["lab", "exam"].includes(run.action);
+
+/** The lab's command that is running. Another page may have begun it, or this one before a reload. */
+const running = () => store.live.list("run").find((run) => isOfLab(run) && run.code === null);
 
 const stageOf = ({ value }) => [value?.active, value?.attempt?.step, value?.attempt?.hasPassed, value?.exam?.open].join();
 
@@ -30,7 +35,7 @@ export function useLab() {
     refresh();
     const timer = isShown && setInterval(() => lab.isBusy || refresh(), ASK_EVERY_MS);
     return () => clearInterval(timer);
-  }, [isShown, store.isConnected]);
+  }, [isShown, store.isConnected, running()?.key]);
 }
 
 async function run(verb, values) {
@@ -41,18 +46,19 @@ async function run(verb, values) {
   await refresh();
   lab.isBusy = false;
   // A boot has ended the learner's shell.
-  const needsShell = MAY_BOOT.includes(verb) && store.bench?.action === "ssh";
-  update(needsShell ? { bench: { ...store.bench, opened: Date.now() } } : {});
+  if (MAY_BOOT.includes(verb) && store.bench?.action === "ssh") setBench(store.bench);
+  update();
 }
 
 export function Verb({ verb, values = {}, kind = "", children }) {
-  const isOff = lab.isBusy || store.past || !store.isConnected;
+  const isOff = lab.isBusy || running() || lab.answer.value?.attempt?.isBeingSetUp || store.past || !store.isConnected;
   return html`<button class=${kind} disabled=${isOff} onClick=${() => run(verb, values)}>${children}</button>`;
 }
 
 /** The outcome of the newest command, unless the view shows all that it has said. */
 export function Said() {
   const { last, verb } = lab;
+  if (running()) return html`<section aria-label="The grader's word" aria-live="polite"><${Outcome} command=${running()} /></section>`;
   if (!last) return null;
   const hasNews = /^(warning:|note:|Undoing)/m.test(last.output);
   if (last.code === 0 && ["start", "hint", "exam", "finish"].includes(verb) && !hasNews) return null;

@@ -9,9 +9,9 @@ import { Awaited, Badge, Line, Share, groupBy } from "./widgets.js";
 const countDone = (exercises) => exercises.filter((each) => each.state).length;
 
 function Attempt({ attempt }) {
-  const { title, topic, difficulty, task, hints, givenHints, step, steps, hasPassed, explanation, following } = attempt;
+  const { title, topic, difficulty, task, hints, givenHints, step, steps, isBeingSetUp, hasPassed, explanation, following } = attempt;
   return html`<h2>${title}</h2>
-    <p class="quiet">${topic} · ${difficulty}${steps > 1 && ` · step ${step} of ${steps}`} ${hasPassed && html`<${Badge} health="ok">passed<//>`}</p>
+    <p class="quiet">${topic} · ${difficulty}${steps > 1 && ` · step ${step} of ${steps}`} ${hasPassed && html`<${Badge} health="ok">passed<//>`}${isBeingSetUp && html`<${Badge} health="waiting">being set up<//>`}</p>
     <${Prose} text=${task} />
     ${givenHints.map((hint, index) => html`<h3>Hint ${index + 1} of ${hints}</h3><${Prose} text=${hint} />`)}
     <${Login} />
@@ -67,6 +67,7 @@ function Course({ exercises, outages, usualExam }) {
 }
 
 function show(view) {
+  if (view.refusal) return html`<h2>Exercises</h2><p>${view.refusal}</p>`;
   if (view.exam) return html`<${Exam} exam=${view.exam} />`;
   if (view.result) return html`<${Result} result=${view.result} />`;
   return view.attempt ? html`<${Attempt} attempt=${view.attempt} />` : html`<${Course} ...${view} />`;

@@ -3,10 +3,11 @@
 import { Bench } from "./bench.js";
 import { ExamClock } from "./exam.js";
 import { Inspector } from "./inspector.js";
-import { lab, useLab } from "./lab-parts.js";
+import { isOfLab, lab, useLab } from "./lab-parts.js";
 import { Lab } from "./lab.js";
-import { Filter, Picture } from "./picture.js";
+import { Picture } from "./picture.js";
 import { Request, useJourney } from "./request.js";
+import { Filter } from "./search.js";
 import { deselect, start, store, update } from "./store.js";
 import { Timeline } from "./timeline.js";
 import { html, render } from "./vendor/preact.js";
@@ -23,7 +24,7 @@ function switchTheme() {
 }
 
 function Tabs() {
-  const troubles = store.things.get("verdict/")?.problems.filter((problem) => problem.level !== "busy").length;
+  const troubles = store.things.get("verdict/")?.alarms;
   return html`<nav aria-label="Views">
     ${Object.entries(TABS).map(([tab, [label]]) => html`<button class="plain tab-${tab}" aria-current=${store.tab === tab} onClick=${() => update({ tab })}>
       ${label}${tab === "why" && troubles > 0 && html` <span class="counter">${troubles}</span>`}
@@ -31,12 +32,22 @@ function Tabs() {
   </nav>`;
 }
 
+const idOf = (run) => `${run.key} ${run.endedAt}`; // A new server counts its runs anew.
+
+/** The commands that change the cluster. One that still runs is never out of sight. The lab shows its own. */
 function Commands() {
-  const [newest, ...earlier] = store.commands;
+  const runs = store.live.list("run").filter((run) => !isOfLab(run) && !store.cleared.has(idOf(run))).reverse();
+  if (store.refused) runs.unshift(store.refused);
+  if (runs.length === 0) return null;
+  const isOpen = (run) => run === runs[0] || run.code === null;
+  const earlier = runs.filter((run) => !isOpen(run));
+  const ended = runs.filter((run) => run.code !== null);
+  const clear = () => update({ refused: null, cleared: new Set([...store.cleared, ...ended.map(idOf)]) });
+  const listed = (some) => some.map((run) => html`<${Outcome} key=${run.key} command=${run} />`);
   return html`<section class="commands" aria-label="Commands" tabindex="0">
-    <div aria-live="polite"><${Outcome} command=${newest} /></div>
-    <button class="plain" aria-label="Clear the commands" title="Clear" onClick=${() => update({ commands: [] })}><${Icon} name="failing" /></button>
-    ${earlier.length > 0 && html`<details><summary>Earlier commands (${earlier.length})</summary>${earlier.map((command) => html`<${Outcome} command=${command} />`)}</details>`}
+    <div aria-live="polite">${listed(runs.filter(isOpen))}</div>
+    ${ended.length > 0 && html`<button class="plain" aria-label="Clear the commands that have ended" title="Clear" onClick=${clear}><${Icon} name="failing" /></button>`}
+    ${earlier.length > 0 && html`<details><summary>Earlier commands (${earlier.length})</summary>${listed(earlier)}</details>`}
   </section>`;
 }
 
@@ -61,7 +72,7 @@ function App() {
       <div class="stage"><${Picture} /></div>
       <section class="panel" aria-label="Details" tabindex="0" onKeyDown=${(event) => event.key === "Escape" && store.selected && deselect()}><${TABS[tab][1]} /></section>
       ${bench && html`<${Bench} key=${bench.opened} />`}
-      ${store.commands.length > 0 && html`<${Commands} />`}
+      <${Commands} />
     </main>
     <${Timeline} />
     <p class="unseen" role="log">${store.marks.at(-1)?.text}</p>

@@ -1,10 +1,11 @@
 // The cluster: etcd and the network, machines with their processes and pods, nodes without machines by zone, workloads.
 
-import { Chip, Chips, Pods } from "./chips.js";
+import { Chip, Chips, Pods, distinctName } from "./chips.js";
 import { Drains } from "./drain.js";
 import { Ring } from "./ring.js";
+import { LISTED, NothingFound, currentSearch } from "./search.js";
 import { NETWORK_FAULTS, across, machineOf, ofBudget, ofMachine, ofMember, ofNode, ofProcess, ofWorkload } from "./states.js";
-import { select, store, update } from "./store.js";
+import { select, store } from "./store.js";
 import { html, useMemo } from "./vendor/preact.js";
 import { Badge, Icon, age, byName, count, groupBy } from "./widgets.js";
 import { Zones } from "./zones.js";
@@ -12,7 +13,6 @@ import { Zones } from "./zones.js";
 const NODE_CARDS_MAX = 12; // A larger copy shows its nodes by zone.
 const CROWDED_CHIPS_MAX = 12;
 const NAMESPACES_UNNAMED_MAX = 4; // With more, a workload's name alone says too little.
-const NOT_THE_SYSTEM = "!kube-system";
 const SHORT = {
   etcd: "etcd",
   "kube-apiserver": "apiserver",
@@ -23,7 +23,6 @@ const SHORT = {
   "kube-proxy": "proxy",
 };
 const ROLES = ["control-plane", "etcd", "worker"];
-const LISTED = ["deployment", "statefulset", "daemonset", "poddisruptionbudget", "service"];
 
 /** A single member has no peers to draw. */
 function LoneEtcd({ member }) {
@@ -40,14 +39,13 @@ function LoneEtcd({ member }) {
 function Etcd({ things, machines }) {
   const members = [...things.list("member")].sort(byName);
   if (members.length < 2) return members.map((member) => html`<${LoneEtcd} member=${member} />`);
-  const following = members.filter((member) => ["leader", "follower"].includes(member.role));
-  const hasQuorum = following.some((member) => member.role === "leader") && following.length > members.length / 2;
+  const { voting, voters, holds } = things.get("quorum/");
   return html`<section class="card etcd" aria-label="etcd and the network">
     <${Ring} things=${things} machines=${machines} />
     <div>
       <header>
         <h2>etcd</h2>
-        <${Badge} health=${hasQuorum ? "ok" : "failing"}>${hasQuorum ? "quorum" : "no quorum"}: ${following.length} of ${members.length}<//>
+        <${Badge} health=${holds ? "ok" : "failing"}>${holds ? "quorum" : "no quorum"}: ${voting} of ${voters}<//>
       </header>
       <table>
         <thead><tr><th>Member</th><th>Role</th><th class="number">Term</th><th class="number">Commit</th></tr></thead>
@@ -117,9 +115,9 @@ function Workloads({ things, items }) {
   const isCrowded = useMemo(() => new Set(items.map((each) => each.namespace)).size > NAMESPACES_UNNAMED_MAX, [items]);
   const stateOf = (each) => (each.kind === "service" ? ["forth", each.type] : (each.kind === "poddisruptionbudget" ? ofBudget : ofWorkload)(things, each));
   const noteOf = (each, [, word]) => ({ service: "service", poddisruptionbudget: `budget ${word}` })[each.kind] ?? `${each.kind} ${word}`;
-  return html`<section class="card" aria-label="Workloads and services">
+  return (items.length > 0 || !currentSearch().hasWords) && html`<section class="card" aria-label="Workloads and services">
     <header><h2>Workloads and services</h2></header>
-    <${Chips} items=${items} limit=${isCrowded ? CROWDED_CHIPS_MAX : undefined} stateOf=${stateOf} noteOf=${noteOf} labelOf=${(each) => (isCrowded ? `${each.namespace}/${each.name}` : each.name)} />
+    <${Chips} items=${items} limit=${isCrowded ? CROWDED_CHIPS_MAX : undefined} stateOf=${stateOf} noteOf=${noteOf} labelOf=${(each) => (isCrowded ? `${each.namespace}/${each.name}` : distinctName(each))} />
   </section>`;
 }
 
@@ -131,23 +129,21 @@ function ApiTrouble({ api }) {
 
 export function Picture() {
   const { things, filter, namespace, hello } = store;
-  const isInNamespace = (thing) => (namespace === NOT_THE_SYSTEM ? thing.namespace !== "kube-system" : !namespace || thing.namespace === namespace);
-  const isShown = (thing) => isInNamespace(thing) && `${thing.namespace}/${thing.name}`.includes(filter);
+  const { isShown, isNarrowed, hasWords } = currentSearch();
   const machines = [...things.list("machine")].sort((a, b) => ROLES.indexOf(a.role) - ROLES.indexOf(b.role) || byName(a, b));
   const [allPods, nodes, processes] = ["pod", "node", "process"].map((kind) => things.list(kind));
-  const allOn = useMemo(() => groupBy(allPods, (pod) => pod.node), [allPods]);
   const pods = useMemo(() => {
     const drawnAsProcesses = new Set(processes.map((process) => `pod/kube-system/${process.pod}`));
-    return allPods.filter((pod) => !drawnAsProcesses.has(pod.key) && (isShown(pod) || (filter && isInNamespace(pod) && pod.node.includes(filter))));
-  }, [allPods, processes, filter, namespace]);
+    return allPods.filter((pod) => !drawnAsProcesses.has(pod.key) && isShown(pod));
+  }, [allPods, nodes, processes, filter, namespace]);
   const podsOn = useMemo(() => groupBy(pods, (pod) => pod.node), [pods]);
   const lists = LISTED.map((kind) => things.list(kind));
   const workloads = useMemo(() => lists.flat().filter(isShown), [...lists, filter, namespace]);
-  const hollow = nodes.filter((node) => !machineOf(things, node.name) && (node.name.includes(filter) || podsOn.has(node.name)));
+  const hollow = nodes.filter((node) => !machineOf(things, node.name) && (isShown(node) || podsOn.has(node.name)));
   const hasZones = hollow.length > 0 && !(hello.isCopy && nodes.length <= NODE_CARDS_MAX);
   // A square does not show its pods. So these are listed if they are in trouble, or if the user has asked for them.
   const unseen = hasZones ? pods.filter((pod) => pod.node && !machineOf(things, pod.node)) : [];
-  const isNarrowed = filter || (namespace && namespace !== NOT_THE_SYSTEM);
+  const isFruitless = hasWords && !pods.length && !workloads.length && ![...nodes, ...machines, ...processes].some(isShown);
   const cards = (isWorker) => {
     const some = machines.filter((machine) => (machine.role === "worker") === isWorker);
     return some.length > 0 && html`<div class="machines">${some.map((each) => html`<${Machine} key=${each.key} things=${things} machine=${each} pods=${podsOn.get(each.node)} />`)}</div>`;
@@ -155,30 +151,17 @@ export function Picture() {
   const servers = html`<${Etcd} things=${things} machines=${machines} />${cards(false)}${cards(true)}`;
   return html`<div class="picture">
     <${ApiTrouble} api=${things.get("api/")} />
+    ${isFruitless && html`<${NothingFound} />`}
     ${!hello.isCopy && servers}
-    <${Drains} things=${things} podsOn=${allOn} />
+    <${Drains} things=${things} />
     ${isNarrowed
       ? html`<${PodCard} label="Pods that were found" title="Pods" pods=${unseen} />`
       : html`<${PodCard} label="Failing pods" title="Failing pods" pods=${unseen.filter((pod) => pod.health === "failing")} />`}
     <${PodCard} label="Pods without a node" title="No node yet" kind="homeless" pods=${podsOn.get("")} />
     ${hasZones
-      ? html`<${Zones} things=${things} nodes=${hollow} podsOn=${allOn} />`
+      ? html`<${Zones} things=${things} nodes=${hollow} />`
       : hollow.length > 0 && html`<div class="machines">${hollow.sort(byName).map((node) => html`<${NodeCard} key=${node.key} things=${things} node=${node} pods=${podsOn.get(node.name)} />`)}</div>`}
     <${Workloads} things=${things} items=${workloads} />
     ${hello.isCopy && servers}
-  </div>`;
-}
-
-export function Filter() {
-  const lists = ["pod", ...LISTED].map((kind) => store.things.list(kind));
-  const inUse = useMemo(() => new Set(lists.flatMap((list) => list.map((thing) => thing.namespace))), lists);
-  const namespaces = [...new Set([...inUse, store.namespace])].filter((name) => name && name !== NOT_THE_SYSTEM).sort();
-  return html`<div class="filter">
-    <input type="search" placeholder="Find pods, nodes" aria-label="Find pods, nodes and workloads by name" value=${store.filter} onInput=${(event) => update({ filter: event.target.value })} />
-    <select aria-label="Namespace" value=${store.namespace} onChange=${(event) => update({ namespace: event.target.value })}>
-      <option value="">All namespaces</option>
-      <option value=${NOT_THE_SYSTEM}>All but kube-system</option>
-      ${namespaces.map((name) => html`<option key=${name} value=${name}>${name}</option>`)}
-    </select>
   </div>`;
 }

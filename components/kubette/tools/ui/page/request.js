@@ -18,7 +18,7 @@ const since = (seconds) => (seconds < 1 ? `${(seconds * 1000).toFixed(1)} ms` : 
 
 async function runExample(action) {
   // Without a Service the way would end at the runtime: kube-proxy would have nothing to do.
-  if (action === "example-create" && !store.live.get("service/default/web")) await perform("example-service").done;
+  if (action === "example-create" && !store.live.get("service/default/web")) await perform("example-service");
   awaited = { action, number: store.journey.number + 1 };
   tell({ record: true });
 }

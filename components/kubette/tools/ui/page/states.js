@@ -18,11 +18,11 @@ export function ofMachine(things, machine) {
   return things.get("api/")?.trouble && machine.role !== "etcd" ? ["stale", "on, status unknown"] : ["ok", "running"];
 }
 
+export const occupancyOf = (things, node) => things.get(`occupancy/${node.name}`);
+
 export function ofNode(things, node) {
-  if (!node.ready) return ["failing", "NotReady"];
-  const silence = things.get(`stale/${node.name}`);
-  if (silence) return stale("Ready", silence.since);
-  return node.cordoned ? ["paused", "Cordoned"] : ["ok", "Ready"];
+  const { health, word } = occupancyOf(things, node);
+  return health === "stale" ? stale(node.cordoned ? "Cordoned, Ready" : "Ready", things.get(`stale/${node.name}`).since) : [health, word];
 }
 
 export const pauseOf = (things, process) =>
@@ -60,24 +60,21 @@ export function ofPod(things, pod) {
 
 export const ofMember = (member) => [{ leader: "leader", "no leader": "waiting", silent: "failing" }[member.role] ?? "ok", member.role];
 
-/** The controller manager writes the statuses of workloads and budgets. Returns a stale state if it cannot. */
-function unconfirmed(things, word) {
+export function ofWorkload(things, workload) {
+  const { ready, absent } = things.get(`tally/${workload.key}`);
+  const word = `${ready}/${workload.wanted}${absent ? `, though the API says ${ready + absent}` : ""}`;
+  const api = things.get("api/");
+  if (api?.trouble) return stale(word, api.since);
+  const isDown = problemsOf(things).some((problem) => problem.about === workload.key && problem.level === "failing");
+  return [ready >= workload.wanted ? "ok" : isDown ? "failing" : "waiting", word];
+}
+
+/** The controller manager writes a budget's status, so that is stale while it cannot. */
+export function ofBudget(things, { status }) {
+  const word = `allows ${status.allowed}`;
   const api = things.get("api/");
   const silence = api?.trouble ? api : things.get("expired/kube-controller-manager");
-  return silence && stale(word, silence.since);
-}
-
-export function ofWorkload(things, workload) {
-  const word = `${workload.ready}/${workload.wanted}`;
-  const level = problemsOf(things).find((problem) => problem.about === workload.key)?.level;
-  const health = level === "failing" ? "failing" : workload.ready < workload.wanted ? "waiting" : "ok";
-  if (workload.ready >= workload.wanted && level) return [health === "ok" ? "waiting" : health, `${word}, says the API`];
-  return unconfirmed(things, word) || [health, word];
-}
-
-export function ofBudget(things, budget) {
-  const word = `allows ${budget.allowed}`;
-  return unconfirmed(things, word) || [budget.allowed > 0 || !budget.expected ? "ok" : "paused", word];
+  return silence ? stale(word, silence.since) : [status.allowed > 0 || !status.expected ? "ok" : "paused", word];
 }
 
 /** The machines on the other side of a fault of the network; none if `name` is on neither. */

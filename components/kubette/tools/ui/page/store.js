@@ -30,6 +30,11 @@ class Things {
     return this;
   }
 
+  /** Returns the key of the topmost controller of a pod. */
+  workloadOf(pod) {
+    return (pod.owner.startsWith("replicaset/") && this.get(pod.owner)?.owner) || pod.owner;
+  }
+
   copy() {
     const made = new Things();
     made.#kinds = new Map([...this.#kinds].map(([kind, things]) => [kind, new Map(things)]));
@@ -54,7 +59,9 @@ export const store = {
   filter: "",
   namespace: "", // the one that is shown; all of them if it is empty
   bench: null, // what is open below the picture
-  commands: [],
+  hasUnsavedText: false, // in the editor
+  refused: null, // the last click's command, if the server has not run it
+  cleared: new Set(), // the commands that are no longer listed
   get things() {
     return this.past?.things ?? this.live;
   },
@@ -98,6 +105,16 @@ export function deselect() {
   requestAnimationFrame(() => cameFrom?.focus());
 }
 
+/** Every way to lose the editor's text asks this first. */
+export const mayDropText = () => !store.hasUnsavedText || confirm("The editor has unsaved changes. Discard them?");
+
+/** Opens something below the picture, or with null closes what is there. Returns whether it has. */
+export function setBench(bench) {
+  if (!mayDropText()) return false;
+  update({ bench: bench && { ...bench, opened: Date.now() }, hasUnsavedText: false });
+  return true;
+}
+
 export function tell(wish) {
   if (socket?.readyState === WebSocket.OPEN) socket.send(JSON.stringify(wish));
 }
@@ -113,6 +130,7 @@ export async function ask(path) {
 
 export function start(drawing) {
   draw = drawing;
+  addEventListener("beforeunload", (event) => store.hasUnsavedText && event.preventDefault());
   connect();
 }
 

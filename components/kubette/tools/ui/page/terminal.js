@@ -19,7 +19,7 @@ export function Shell({ action, values }) {
     terminal.attachCustomKeyEventHandler((event) => !(event.key === "Tab" && event.shiftKey));
     const command = begin(action, values, (bytes) => terminal.write(bytes), { size: [terminal.rows, terminal.cols] });
     let isShown = true;
-    command.ended.then((code) => isShown && terminal.write(`\r\n[ended with exit code ${code}]`));
+    command.ended.then(({ code }) => isShown && terminal.write(`\r\n[ended with exit code ${code}]`));
     terminal.onData((keys) => command.send(new TextEncoder().encode(keys)));
     terminal.onResize(({ rows, cols }) => command.send(JSON.stringify({ size: [rows, cols] })));
     const observer = new ResizeObserver(() => fit.fit());

@@ -8,10 +8,13 @@ export const HEALTH_OF_LEVEL = { ok: "ok", failing: "failing", degraded: "waitin
 const CHECKING = { level: "busy", headline: "Checking the cluster.", problems: [] };
 const DISCONNECTED = { level: "busy", headline: "kubette ui does not respond.", problems: [{ text: "If it was stopped, start it again and open the address that it prints." }] };
 
+/** What only a trial has shown may have been repaired since, so it has its age. */
+export const textOf = ({ text, triedAt }) => (triedAt ? `${text.replace(/\.$/, "")} (${age(store.moment - triedAt)} ago).` : text);
+
 function grounds(things) {
-  const pods = things.list("pod").filter((pod) => pod.health === "ok").length;
+  const { nodes, readyPods } = things.get("census/");
   const trial = things.get("trial/");
-  const counted = `It has ${count(things.list("node").length, "node")} and ${count(pods, "ready pod")}.`;
+  const counted = `It has ${count(nodes, "node")} and ${count(readyPods, "ready pod")}.`;
   return trial ? `${counted} The doctor tried it ${age(store.moment - trial.began)} ago.` : counted;
 }
 
@@ -21,7 +24,7 @@ export function Verdict() {
   const health = HEALTH_OF_LEVEL[level];
   return html`<section class="verdict ${health}" aria-label="Whether the cluster works" data-level=${level}>
     <${Icon} name=${health} />
-    <p><b aria-live="polite">${headline}</b> ${level === "ok" ? grounds(things) : problems.slice(0, 2).map((problem) => problem.text).join(" ")}</p>
+    <p><b aria-live="polite">${headline}</b> ${level === "ok" ? grounds(things) : problems.slice(0, 2).map(textOf).join(" ")}</p>
     ${number > 0 && html`<button class="plain" onClick=${() => update({ tab: "why" })}>${number > 2 ? `All ${number} problems` : "Details"}</button>`}
   </section>`;
 }

@@ -1,17 +1,16 @@
 // Why something does not run: of one pod, and of the whole cluster with one line for each kind of trouble.
 
-import { Chip, Pods } from "./chips.js";
+import { Chip, Pods, thingsOf } from "./chips.js";
 import { follow, jsonOf, lineOf } from "./commands.js";
 import { Report } from "./doctor.js";
-import { machineOf, ofMachine, ofPod, ofProcess, problemsOf } from "./states.js";
+import { machineOf, ofMachine, ofProcess, problemsOf } from "./states.js";
 import { ask, select, store } from "./store.js";
 import { html, useState } from "./vendor/preact.js";
-import { HEALTH_OF_LEVEL } from "./verdict.js";
-import { Awaited, Icon, Line, Text, count, groupBy, useAnswer } from "./widgets.js";
+import { HEALTH_OF_LEVEL, textOf } from "./verdict.js";
+import { Awaited, Icon, Line, Text, age, count, groupBy, named, useAnswer } from "./widgets.js";
 
 const NAMED_MAX = 8; // nodes of one reason
 const PROBLEMS_MAX = 12;
-const SAME_TROUBLE = { ErrImagePull: "ImagePullBackOff", Error: "CrashLoopBackOff" }; // each is followed by the other, for ever
 
 const useJson = (action, values, inputs) =>
   useAnswer((onCleanup) => {
@@ -53,7 +52,7 @@ export function WhyPod({ pod }) {
   // Events come after the status that they explain, and some causes are known only when a pod has waited for a while.
   const answer = useAnswer(() => ask(`why/${pod.namespace}/${pod.name}`), [pod.status, pod.message, pod.restarts, Math.floor(store.now / 5)]);
   const show = ({ events, log, causes }) => html`
-    ${causes.map((cause) => html`<h4>Cause</h4><p class="cause">${cause.why}</p>${cause.remedy && html`<p class="quiet">What to do: <code>${cause.remedy}</code></p>`}`)}
+    ${causes.map((cause) => html`<h4>Cause</h4><p class="cause">${cause.what}</p>${cause.why && !cause.what.includes(cause.why) && html`<p class="reason">${cause.why}</p>`}${cause.remedy && html`<p class="quiet">What to do: <code>${cause.remedy}</code></p>`}`)}
     ${events.length > 0 && html`<h4>Warnings</h4>`}
     ${events.map((event) => html`<p><b>${event.reason}</b>${event.count > 1 && ` ×${event.count}`}: ${event.message}</p>`)}
     ${log && html`<h4>Last lines of ${log.container}</h4><${Text} label="Last lines of the log">${log.text.trimEnd()}<//>`}
@@ -66,7 +65,11 @@ export function WhyPod({ pod }) {
   </section>`;
 }
 
-const Examination = ({ values }) => html`<${Awaited} answer=${useJson("doctor", values, [])} show=${(report) => html`<${Report} report=${report} />`} />`;
+function Examination({ values }) {
+  const [began] = useState(store.now);
+  const show = (report) => html`<p class="quiet">The doctor looked ${age(store.now - began)} ago.</p><${Report} report=${report} />`;
+  return html`<${Awaited} answer=${useJson("doctor", values, [])} show=${show} />`;
+}
 
 /** The report that appears by itself leaves the user's programs alone. Only a click runs the whole doctor, and only once. */
 function Doctor() {
@@ -76,34 +79,36 @@ function Doctor() {
     <div class="action"><div class="controls"><button onClick=${() => setClicks(clicks + 1)}>Run the whole doctor</button></div><${Line} text=${lineOf("doctor").replace(" -o json", "")} /></div>`;
 }
 
-/** Returns the kind of a pod's trouble, if it has any. */
-function troubleOf(things, pod) {
-  const [health, word] = ofPod(things, pod);
-  if (health === "failing") return SAME_TROUBLE[word] ?? word;
-  return pod.health === "waiting" && pod.status === "Running" ? "Running, but not Ready" : "";
+/** The pods with one status. Each workload has its own reason. */
+function Trouble({ trouble }) {
+  return html`<details class="trouble-kind">
+    <summary><${Icon} name=${trouble.health} /><span><b>${trouble.name}</b> ${count(trouble.count, "pod")}</span></summary>
+    ${trouble.reasons.map((reason) => html`<div class="case" role="group" aria-label=${named(reason.workload)}>
+      <p><b>${named(reason.workload)}</b>${reason.count > 1 && html` <span class="quiet">${count(reason.count, "pod")}</span>`}</p>
+      ${reason.message && html`<p class="quiet">${reason.message}</p>`}
+      <${Pods} pods=${thingsOf(reason.pods)} />
+    </div>`)}
+    ${trouble.unlisted > 0 && html`<p class="quiet">Other workloads have ${count(trouble.unlisted, "more such pod")}.</p>`}
+  </details>`;
 }
 
-function Problem({ problem: { level, text, about } }) {
-  const said = html`<${Icon} name=${HEALTH_OF_LEVEL[level]} /><span>${text}</span>`;
+function Problem({ problem }) {
+  const { level, about } = problem;
+  const said = html`<${Icon} name=${HEALTH_OF_LEVEL[level]} /><span>${textOf(problem)}</span>`;
   return html`<li class=${HEALTH_OF_LEVEL[level]}>${about ? html`<button class="plain" onClick=${() => select(about)}>${said}</button>` : html`<p>${said}</p>`}</li>`;
 }
 
 export function Why() {
   const { things } = store;
   const verdict = things.get("verdict/");
-  const troubles = groupBy(things.list("pod"), (pod) => troubleOf(things, pod));
-  troubles.delete("");
+  const troubles = things.list("trouble");
   const problems = problemsOf(things);
   return html`<h2>What is wrong, and why</h2>
     ${problems.length === 0 && html`<p class="quiet">${verdict?.headline}</p>`}
     <ul class="problems" aria-label="Problems">${problems.slice(0, PROBLEMS_MAX).map((problem) => html`<${Problem} problem=${problem} />`)}</ul>
     ${problems.length > PROBLEMS_MAX && html`<p class="quiet">There are ${verdict.count - PROBLEMS_MAX} more.</p>`}
-    ${troubles.size > 0 && html`<h3>Pods</h3>`}
-    ${[...troubles].map(([status, pods]) => html`<details class="trouble-kind" key=${status}>
-      <summary><${Icon} name=${ofPod(things, pods[0])[0]} /><span><b>${status}</b> ${count(pods.length, "pod")}</span></summary>
-      <p class="quiet">${pods[0].message}</p>
-      <${Pods} pods=${pods} />
-    </details>`)}
+    ${troubles.length > 0 && html`<h3>Pods</h3>`}
+    ${troubles.map((trouble) => html`<${Trouble} key=${trouble.key} trouble=${trouble} />`)}
     <h3>The doctor's report</h3>
     <${Doctor} key="is ok: ${store.live.get("verdict/")?.level === "ok"}" />`;
 }

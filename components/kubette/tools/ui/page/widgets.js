@@ -1,7 +1,7 @@
 // The small parts that all views share. Text is only ever put into the page as text.
 
 import { lineOf, perform } from "./commands.js";
-import { store, update } from "./store.js";
+import { setBench, store, tell } from "./store.js";
 import { html, useEffect, useState } from "./vendor/preact.js";
 
 // Each state has a shape of its own: no colour says anything alone.
@@ -36,6 +36,9 @@ const NUMBERS = new Intl.NumberFormat("en");
 
 export const clockTime = (seconds) => TIMES.format(seconds * 1000);
 export const count = (number, noun) => `${NUMBERS.format(number)} ${noun}${number === 1 ? "" : "s"}`;
+
+/** Returns a key such as `deployment/shop/web` in words: deployment shop/web. */
+export const named = (key) => key.replace("/", " ");
 
 /** A duration in the manner of kubectl's column AGE. */
 export function age(seconds) {
@@ -73,7 +76,7 @@ export function Line({ text }) {
 
 /** A button with the command that it stands for. With `bench` its output opens below the picture. The past can be looked at, not changed. */
 export function Action({ label, action, values = {}, bench, isHarmful, isDisabled, children }) {
-  const click = () => (bench ? update({ bench: { kind: bench, action, values, title: label, opened: Date.now() } }) : perform(action, values));
+  const click = () => (bench ? setBench({ kind: bench, action, values, title: label }) : perform(action, values));
   const isOff = isDisabled || !store.isConnected || (store.past && action !== "get-at");
   return html`<div class="action">
     <div class="controls"><button class=${isHarmful ? "harmful" : ""} disabled=${isOff} onClick=${click}>${label}</button>${children}</div>
@@ -85,10 +88,19 @@ export const Share = ({ label, value, max, children }) => html`<progress aria-la
 
 export const Text = ({ label, children }) => html`<pre tabindex="0" role="group" aria-label=${label}>${children}</pre>`;
 
+/** Ends one of the server's runs. */
+export const Stop = ({ run }) => html`<button class="harmful" disabled=${!store.isConnected || store.past} onClick=${() => tell({ stop: run })}>Stop</button>`;
+
+function stateOfCommand({ code, stoppedBy }, failure) {
+  if (code === null) return ["waiting", "running"];
+  if (stoppedBy) return ["paused", `stopped by ${stoppedBy}`];
+  return code ? failure : ["ok", "done"];
+}
+
 export function Outcome({ command, failure = ["failing", `exit code ${command.code}`] }) {
-  const [health, word] = command.code === null ? ["waiting", "running"] : command.code ? failure : ["ok", "done"];
+  const [health, word] = stateOfCommand(command, failure);
   return html`<div class="outcome">
-    <div class="said"><${Badge} health=${health}>${word}<//><${Line} text=${command.line} /></div>
+    <div class="said"><${Badge} health=${health}>${word}<//>${command.key && command.code === null && html`<${Stop} run=${command.key} />`}<${Line} text=${command.line} /></div>
     ${command.output && html`<${Text} label="Output">${command.output.trimEnd()}<//>`}
   </div>`;
 }
