@@ -13,6 +13,8 @@ from harness.clusters.cluster import Cluster
 from harness.clusters.learner import TIMEOUT_S, lab
 from harness.documents import page as pages
 from harness.documents.page import button, judge_looks, region
+from harness.processes.eventually import eventually
+from kubette.tools.lab import library
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("chromium")]
 
@@ -68,6 +70,22 @@ def test_an_exercise_is_done_beside_the_picture_and_counted(page: Page) -> None:
     button(page, "Reset").click()
     expect(page.get_by_role("progressbar", name="architecture")).to_have_attribute("value", "1")
     judge_looks(page, "course")
+
+
+@lab_errors.marker(library.outages()[0].name)
+def test_a_reload_during_the_setup_of_an_outage_neither_offers_a_check_nor_advises_a_reset(page: Page, mine: Cluster):
+    page.get_by_role("list", name="Famous outages").get_by_role("button").first.click()
+    button(page, "Start").click()
+    eventually((mine.home / mine.name / "lab.json").exists)
+    page.reload()
+    button(page, "Lab").click()
+    expect(region(page, "Details")).to_contain_text("being set up")
+    expect(button(page, "Check")).to_be_disabled()
+    assert "is still being set up" in mine.run("lab", "check").stderr
+    expect(button(page, "Reset")).to_be_enabled(timeout=1000 * TIMEOUT_S)
+    expect(region(page, "Details")).not_to_contain_text("The outage has not begun yet")
+    button(page, "Reset").click()
+    expect(button(page, "Start an exam")).to_be_enabled(timeout=1000 * TIMEOUT_S)
 
 
 @pytest.mark.timeout(1800)  # It boots the cluster three times.

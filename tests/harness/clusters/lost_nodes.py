@@ -14,6 +14,12 @@ GRACE_S = 16  # more than a kubelet's 10 s between two signs of life, and a busy
 TOLERATION_S = 3
 UNREACHABLE = "node.kubernetes.io/unreachable"
 TOPOLOGY = "kubernetes.io/hostname"
+QUICK_CONFIG = f"""
+apiVersion: kubette.io/v1alpha1
+kind: Cluster
+extraArgs:
+  kube-controller-manager: {{node-monitor-period: 1s, node-monitor-grace-period: {GRACE_S}s}}
+"""
 
 
 def grace(is_long: bool) -> int:
