@@ -14,7 +14,6 @@ from harness.clusters.learner import TIMEOUT_S, lab
 from harness.documents import page as pages
 from harness.documents.page import button, judge_looks, region
 from harness.processes.eventually import eventually
-from kubette.tools.lab import library
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("chromium")]
 
@@ -72,9 +71,9 @@ def test_an_exercise_is_done_beside_the_picture_and_counted(page: Page) -> None:
     judge_looks(page, "course")
 
 
-@lab_errors.marker(library.outages()[0].name)
+@lab_errors.marker("outage-zalando-dns")
 def test_a_reload_during_the_setup_of_an_outage_neither_offers_a_check_nor_advises_a_reset(page: Page, mine: Cluster):
-    page.get_by_role("list", name="Famous outages").get_by_role("button").first.click()
+    page.get_by_role("button", name="The front page fails for everybody").click()
     button(page, "Start").click()
     eventually((mine.home / mine.name / "lab.json").exists)
     page.reload()
