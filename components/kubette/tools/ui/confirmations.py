@@ -91,7 +91,8 @@ def expired(renewals: Renewals, now: float) -> Iterator[Expired]:
 
 def absent(things: Things, running: Collection[tuple[str, str, str]]) -> Iterator[Absent]:
     """Yield the pods that lack a process. `running` has the machine, the pod's key and the name of each container."""
-    machines = {machine.node: machine.name for machine in things.all(Machine)}
+    # A paused machine has its processes, but is not looked into.
+    machines = {machine.node: machine.name for machine in things.all(Machine) if machine.state != "paused"}
     for pod in things.all(Pod):
         machine = machines.get(pod.node)
         if machine is None or pod.is_deleted:

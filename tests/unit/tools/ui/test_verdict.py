@@ -142,6 +142,12 @@ def test_pods_without_processes_do_not_count_as_ready(page):
     )
 
 
+def test_the_pods_of_a_paused_machine_still_have_their_processes(page):
+    page.change("machine/node01", state="paused")
+    page.change("machine/node02", state="off")
+    assert [one.name for one in confirmations.absent(page.world.things, set())] == ["shop-2"]
+
+
 @pytest.mark.parametrize("has_noticed", [False, True])
 def test_the_pods_of_a_dead_machine_are_missed_once_whether_or_not_the_api_has_noticed(page, has_noticed):
     lost = [pod(name, ready=not has_noticed) for name in ("shop-1", "shop-2")]
