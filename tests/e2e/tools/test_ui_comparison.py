@@ -197,9 +197,15 @@ def test_the_page_agrees_with_kubectl_and_the_machines_after_each_step(new_clust
         walk.reload()
         walk.settled()
         walk.checkpoint()
+        differences = []
         for number in range(1, 201 if is_long else 9):
             print(number, walk.step(), flush=True)
             walk.settled()
             node = chance.choice(WORKERS)
-            eventually(lambda node=node: walk.differences(node), lambda found: not found, 90, f"step {number}")
+            try:
+                eventually(lambda node=node: walk.differences(node), lambda found: not found, 60, f"step {number}")
+            except AssertionError as difference:  # A long run should find them all.
+                print(difference, flush=True)
+                differences.append(str(difference))
+    assert differences == []
     cluster.remove()
