@@ -265,7 +265,12 @@ def _endpoints(options: Options) -> tuple[str, ...]:
 
 
 def ask_password(prompt: str) -> str:
+    """Read a password from the standard input, as upstream does. `getpass` alone would prefer the terminal to it."""
     try:
+        if sys.stdin and not sys.stdin.isatty():
+            password = input(prompt)
+            print(flush=True)
+            return password
         return getpass.getpass(prompt)
     except (EOFError, OSError) as error:
         raise bad_args(f"failed to ask password: {str(error) or 'EOF'}") from error
