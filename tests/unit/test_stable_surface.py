@@ -110,7 +110,7 @@ def scheduler_plugin_names() -> Iterator[str]:
 
 def entry_points() -> Iterator[str]:
     """Yield the functions that stored scripts import: those of the packages, the hard way and the stand-in images."""
-    targets = set(programs.PROGRAMS.values())
+    targets = {*programs.PROGRAMS.values(), programs.WARM_CLIENT}
     for image in image_catalogue.entries(image_commands.Host()).values():
         targets |= {target for _, target in image.programs if target.startswith("kubette.")}
     for target in targets:

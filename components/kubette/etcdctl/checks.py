@@ -6,7 +6,6 @@ import functools
 import itertools
 import random
 import signal
-import statistics
 import sys
 import threading
 import time
@@ -176,6 +175,8 @@ def _perf(context: Context) -> None:
     _clean_up(context, prefix)
     good = _no_errors(report)
     slowest = max(report.durations, default=0.0)
+    import statistics  # It is a fifth of etcdctl's own imports.
+
     deviation = statistics.pstdev(report.durations) if report.durations else 0.0
     for holds, passed, failed in (
         (

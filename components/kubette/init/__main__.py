@@ -14,7 +14,7 @@ from pathlib import Path
 
 from kubette.component_base import logs
 from kubette.component_base.installation import programs
-from kubette.init import control, manager, notify
+from kubette.init import control, manager, notify, warm_commands
 from kubette.init.execution import cgroup, processes, spawn
 from kubette.init.output import boot_records, journal_sockets, syslog
 from kubette.init.output.journal import DIRECTORY, Journal
@@ -86,6 +86,7 @@ async def _run(ready: Callable[[], None]) -> int:
     # A failed connection must not end PID 1, because the machine would go down with it.
     async with tasks.Scope(lambda error: loop.call_exception_handler({"exception": error})) as scope:
         await control.serve(init, scope)
+        scope.start(warm_commands.serve(init, scope, warm_commands.listen()))
         ready()
         init.reap(read_messages)  # Children may have exited before the handler was installed.
         scope.start(_boot(init, is_machine))

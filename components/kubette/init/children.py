@@ -1,5 +1,6 @@
 """Reaps init's children, which include all orphans of the machine, and knows which service each belongs to."""
 
+import asyncio
 import collections
 import os
 import signal
@@ -31,6 +32,7 @@ class Children(Generic[_Owner]):
     def __init__(self, on_sigkill: Callable[[int], None] = lambda pid: None) -> None:
         self._on_sigkill = on_sigkill
         self._owners: dict[int, _Owner] = {}
+        self._exit_codes: dict[int, asyncio.Future[int]] = {}
         self._all_owners: weakref.WeakSet[_Owner] = weakref.WeakSet()
         self._unclaimed: collections.OrderedDict[int, tuple[str, int]] = collections.OrderedDict()
 
@@ -38,6 +40,15 @@ class Children(Generic[_Owner]):
         """Report the exit of this process to `runner`."""
         self._owners[pid] = runner
         self._all_owners.add(runner)
+        self._forget_earlier(pid, runner)
+
+    def exit_code_of(self, pid: int) -> asyncio.Future[int]:
+        """Return the future exit code of a new child that belongs to no service. It is negative after a signal."""
+        self._forget_earlier(pid, None)
+        self._exit_codes[pid] = asyncio.get_running_loop().create_future()
+        return self._exit_codes[pid]
+
+    def _forget_earlier(self, pid: int, runner: _Owner | None) -> None:
         self._unclaimed.pop(pid, None)  # That was the exit of an earlier process with this number.
         # An owner remembers its dead children's numbers as session IDs, and the kernel may just have reused one.
         for other in self._all_owners:
@@ -63,7 +74,7 @@ class Children(Generic[_Owner]):
         return None
 
     def maybe_reap(self, read_messages: Callable[[], None] = lambda: None) -> bool:
-        """Collect every dead child, and tell its owner. Return whether there was one."""
+        """Collect every dead child, and tell its owner. Return whether a service may have lost one."""
         has_reaped = False
         while child := _dead_child():
             pid = child.si_pid
@@ -75,6 +86,9 @@ class Children(Generic[_Owner]):
                 _, status = os.waitpid(pid, 0)
             except ChildProcessError:
                 continue  # The code that started this child has waited for it meanwhile.
+            if exit_code := self._exit_codes.pop(pid, None):
+                exit_code.set_result(os.waitstatus_to_exitcode(status))
+                continue
             has_reaped = True
             if runner := self._owners.pop(pid, None):
                 runner.exited(pid, *_ending(status))

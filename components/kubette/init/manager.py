@@ -228,6 +228,10 @@ class Manager:
                 if unit.runner is not None:
                     unit.runner.something_died()
 
+    def exit_code_of(self, pid: int) -> asyncio.Future[int]:
+        """Return the future exit code of a child of no unit. Call this right after the fork, before any `await`."""
+        return self._children.exit_code_of(pid)
+
     def _child_killed(self, pid: int) -> None:
         runner = self.unit_of_pid(pid)
         if runner is not None and runner.has_sent_sigkill:

@@ -61,6 +61,11 @@ class Stat:
         return self.field(7) != 0
 
     @property
+    def is_in_foreground(self) -> bool:
+        """Whether the process's group may read from its terminal."""
+        return self.field(5) == self.field(8)
+
+    @property
     def own_ticks(self) -> int:
         return self.field(14) + self.field(15)
 

@@ -36,6 +36,9 @@ OF_INIT = {
 }
 # Our ctr works only with our runtime, so it must not hide the real one on a host.
 PROGRAMS = COMPONENTS | OF_INIT | {"ctr": "kubette.runtime.ctr:main"}
+# On a machine, PID 1 forks these commands (`init/warm_commands.py`). Those of init start quickly by themselves.
+FORKED_COMMANDS = ("etcdctl", "etcdutl", "crictl", "ctr", "kubeadm", "kubelet")
+WARM_CLIENT = "kubette.init.commands.warm_client:exit_if_run_by_init"
 
 SHEBANG_BYTES_MAX = 127  # Kernels before 5.1 truncate a longer line.
 HEAD_BYTES = 4096
@@ -60,9 +63,18 @@ def script(target: str, python: str) -> str:
     """Return the program `target` (`module:function`) as a file to execute."""
     module, _, function = target.partition(":")
     return (
-        f"{shebang(python)}\nimport sys\n\nfrom {module} import {function}\n\nif __name__ == '__main__':\n"
-        f"    sys.exit({function}())\n"
+        f"{shebang(python)}\nimport sys\n\n{_call_of_init(target)}from {module} import {function}\n\n"
+        f"if __name__ == '__main__':\n    sys.exit({function}())\n"
     )
+
+
+def _call_of_init(target: str) -> str:
+    """Return the lines that let a machine's PID 1 run a command. They come before the program's own imports."""
+    module, _, function = WARM_CLIENT.partition(":")
+    for name in FORKED_COMMANDS:
+        if PROGRAMS[name] == target:
+            return f"from {module} import {function}\n\n{function}({name!r})\n"
+    return ""
 
 
 def is_script_of(content: bytes, target: str) -> bool:

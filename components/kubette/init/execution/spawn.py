@@ -18,6 +18,7 @@ import os
 import signal
 import socket
 import sys
+import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import NoReturn
@@ -62,9 +63,18 @@ class Request:
     private_directory: str = ""
     cgroup_procs: tuple[str, ...] = ()
     sockets: tuple[tuple[int, str], ...] = ()  # descriptors to inherit, with their names
+    other_descriptors: Mapping[int, int] = field(default_factory=dict)  # by their numbers in the process
     # If these settings name files, the files take the place of `stdout` and `stderr`.
     standard_output: str = ""
     standard_error: str = ""
+    # A fork that acts for a login has only that login's capabilities, and is guarded like it.
+    login_capabilities: int | None = None
+
+    @property
+    def inherited(self) -> dict[int, int]:
+        """The descriptors besides the standard streams, by their numbers in the process."""
+        sockets = {number: descriptor for number, (descriptor, _) in enumerate(self.sockets, _FIRST_SOCKET)}
+        return {**sockets, **self.other_descriptors}
 
 
 class _StepFailed(Exception):
@@ -108,8 +118,9 @@ def _child(request: Request, report: int) -> NoReturn:
         # The parent's objects must never be finalised here. A socket object would close a descriptor whose number the
         # child has reused.
         gc.freeze()
+        if request.inherited:
+            report = _copy_above_inherited(report, request)
         if request.sockets:
-            report = _copy_above_sockets(report, request)
             request = replace(request, environment={**request.environment, **_socket_variables(request)})
         try:
             _prepare(request, report)
@@ -138,14 +149,17 @@ def _prepare(request: Request, report: int) -> None:
     forking.set_streams(request.stdin, request.stdout, request.stderr)
     if request.terminal:
         fcntl.ioctl(0, _TIOCSCTTY, 0)
-    _place_sockets(request)
-    forking.close_all_but({*range(_FIRST_SOCKET + len(request.sockets)), report})
+    _place_inherited(request)
+    forking.close_all_but({0, 1, 2, *request.inherited, report})
     signal.pthread_sigmask(signal.SIG_SETMASK, set())
     os.umask(request.umask)
     _open_output_files(request)
     _set_limits(request)
     if not _is_own_component(request):
         guard_client.join()
+    if request.login_capabilities is not None:
+        with _step("CAPABILITIES", 218, "Failed to drop capabilities"):
+            syscalls.set_capabilities(request.login_capabilities, request.login_capabilities, 0)
     if request.sandbox != sandbox_settings.NONE:
         try:
             sandbox.enter(request.sandbox, request.private_directory)
@@ -166,7 +180,7 @@ def _prepare(request: Request, report: int) -> None:
 
 def _is_own_component(request: Request) -> bool:
     """Return whether the program is ours. It then needs no guard, and must not pass one on to all containers."""
-    if request.entry_point not in programs.COMPONENTS.values():
+    if request.entry_point not in programs.COMPONENTS.values() or request.login_capabilities is not None:
         return False
     return not os.path.lexists(replacement.description_file(replacement.DIRECTORY, os.path.basename(request.program)))
 
@@ -201,9 +215,9 @@ def _take_callers_streams(path: str) -> None:
         os.close(descriptor)
 
 
-def _copy_above_sockets(descriptor: int, request: Request) -> int:
-    """Copy a descriptor to a number that no inherited socket needs."""
-    return fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, _FIRST_SOCKET + len(request.sockets))
+def _copy_above_inherited(descriptor: int, request: Request) -> int:
+    """Copy a descriptor to a number that no inherited one needs."""
+    return fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, max(request.inherited) + 1)
 
 
 def _socket_variables(request: Request) -> dict[str, str]:
@@ -211,10 +225,11 @@ def _socket_variables(request: Request) -> dict[str, str]:
     return {"LISTEN_PID": str(os.getpid()), "LISTEN_FDS": str(len(names)), "LISTEN_FDNAMES": ":".join(names)}
 
 
-def _place_sockets(request: Request) -> None:
-    copies = [_copy_above_sockets(descriptor, request) for descriptor, _ in request.sockets]
-    for number, copy in enumerate(copies, _FIRST_SOCKET):
+def _place_inherited(request: Request) -> None:
+    copies = {number: _copy_above_inherited(descriptor, request) for number, descriptor in request.inherited.items()}
+    for number, copy in copies.items():
         os.dup2(copy, number)
+    for number, _ in enumerate(request.sockets, _FIRST_SOCKET):
         os.set_blocking(number, True)
 
 
@@ -301,6 +316,7 @@ def _run_warm(request: Request, report: int) -> int:
     process_title.set_command_line(request.argv, request.environment, name)
     os.environ.clear()
     os.environ.update(request.environment)
+    time.tzset()
     sys.argv = [request.program, *request.argv[1:]]
     sys.stdin = io.TextIOWrapper(io.BufferedReader(io.FileIO(0, "r", closefd=False)), "utf-8", "surrogateescape")
     sys.stdout = io.TextIOWrapper(
