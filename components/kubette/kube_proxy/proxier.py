@@ -28,6 +28,7 @@ log = logs.logger(__name__)
 _NOT_HEADLESS = "!service.kubernetes.io/headless,!service.kubernetes.io/service-proxy-name"
 _RETRY_S = 1.0
 _PAUSE_S_MAX = 1.0  # upstream's default for minSyncPeriod
+_PORTS_FOR_DOUBLE_PAUSE = 50
 _HEALTH_TIMEOUT_S = 60.0
 FULL_SYNC_PERIOD_S = 3600.0
 
@@ -161,7 +162,9 @@ class Proxier:
                 await self.force_sync()
                 await asyncio.sleep(_RETRY_S)
                 continue
-            await asyncio.sleep(compute_pause_s(self._min_sync_s, self.last_updated - self.last_queued))
+            await asyncio.sleep(
+                compute_pause_s(self._min_sync_s, self.last_updated - self.last_queued, len(self._ports))
+            )
 
     async def _sync(self) -> None:
         started = self._clock.monotonic()
@@ -186,13 +189,14 @@ class Proxier:
         self._metrics.synced(self.last_updated - started, ports, is_first)
 
 
-def compute_pause_s(min_sync_s: float, last_sync_s: float) -> float:
+def compute_pause_s(min_sync_s: float, last_sync_s: float, ports: int) -> float:
     """Return how long changes collect after a sync. A configured minSyncPeriod counts from its end, as upstream's does.
 
     Upstream's default is a second, but our pods start in a fraction of that. A client that is created after a rollout
     would meet the rules from before it. So by default the pause grows with the cost of a sync, which it is to limit.
+    It is several times that cost if there are many ports, because all nodes share their cores with the API server.
     """
-    return min_sync_s or min(last_sync_s, _PAUSE_S_MAX)
+    return min_sync_s or min(last_sync_s * (1 + ports // _PORTS_FOR_DOUBLE_PAUSE), _PAUSE_S_MAX)
 
 
 def _log_changes(before: Sequence[ServicePort], after: Sequence[ServicePort]) -> None:

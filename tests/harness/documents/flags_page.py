@@ -138,7 +138,7 @@ OTHER_DEFAULTS = (
         ("kube-proxy",),
         ("--iptables-min-sync-period", "iptables.minSyncPeriod", "nftables.minSyncPeriod"),
         "1s",
-        "as long as the last sync took, up to 1s",
+        "grows with the cost of a sync, up to 1s",
         "Pods start in less than a second, so a new client would meet the rules from before a rollout.",
     ),
     OtherDefault(

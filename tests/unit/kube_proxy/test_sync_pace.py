@@ -71,6 +71,24 @@ async def test_the_pause_follows_the_cost_of_a_sync_unless_it_is_set(tmp_path, m
         assert await asyncio.wait_for(machine.refused_s, 30) == pytest.approx(pause_s)
 
 
+class CrowdedMachine(Machine):
+    async def prepare(self):
+        ports = [{"name": f"p{port}", "port": port} for port in range(1, 101)]
+        await self._client.create(
+            resources.SERVICES, "default", {"metadata": {"name": "wide"}, "spec": {"ports": ports}}
+        )
+        await super().prepare()
+
+
+async def test_with_a_hundred_ports_the_pause_is_three_times_the_sync(tmp_path, monkeypatch):
+    settings = config.load(config.flag_set().parse_as(config.Options, []))
+    async with controllers_in_process.running(tmp_path) as cluster, Scope() as scope:
+        machine = CrowdedMachine(cluster.client, 0.01)
+        monkeypatch.setattr(proxier, "asyncio", types.SimpleNamespace(Event=asyncio.Event, sleep=machine.sleep))
+        scope.start(proxier.Proxier(cluster.client, machine, settings, machine, Registry()).run())
+        assert await asyncio.wait_for(machine.refused_s, 30) == pytest.approx(0.03)
+
+
 class BrokenMachine(Machine):
     """Fails every sync. `has_retried` is set after a hundred seconds of that."""
 

@@ -125,7 +125,7 @@ class Options(ComponentOptions):
         )
     )
     iptables_min_sync_period: float = option.duration(
-        0.0, "The minimum period between two syncs of the rules. With 0, it is as long as the last sync took, up to 1s."
+        0.0, "The minimum period between two syncs of the rules. With 0, it grows with the cost of a sync, up to 1s."
     )
     iptables_sync_period: float = option.duration(
         30.0, "How often to check whether iptables was flushed. A sync that waits twice as long is unhealthy."
