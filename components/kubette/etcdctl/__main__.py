@@ -6,8 +6,6 @@ from collections.abc import Sequence
 
 from kubette.etcdctl import endings
 
-DESCRIPTION = "Read and write the keys of a running etcd cluster, and manage its members."
-
 
 def main(argv: Sequence[str] | None = None) -> int:
     words = sys.argv[1:] if argv is None else list(argv)
@@ -29,64 +27,9 @@ def _main(words: Sequence[str]) -> int:
     if api not in ("", "3") and not has_one_api:
         print("unsupported API version:", api, file=sys.stderr)
         return 1
-    return _main_v3(words)
+    from kubette.etcdctl import commands
 
-
-def _main_v3(words: Sequence[str]) -> int:
-    from kubette.etcdctl import (
-        auth,
-        checks,
-        completion,
-        concurrency,
-        context,
-        downgrade,
-        endpoints,
-        keys,
-        leases,
-        members,
-        migration,
-        mirror,
-        run,
-        snapshots,
-        txn,
-        versions,
-        watch,
-    )
-
-    commands = (
-        *(
-            keys.GET,
-            keys.PUT,
-            keys.DEL,
-            txn.TXN,
-            keys.COMPACTION,
-            endpoints.ALARM,
-            endpoints.DEFRAG,
-            endpoints.ENDPOINT,
-        ),
-        *(
-            members.MOVE_LEADER,
-            watch.WATCH,
-            versions.ETCDCTL,
-            leases.LEASE,
-            members.MEMBER,
-            snapshots.SNAPSHOT,
-            mirror.MAKE_MIRROR,
-            migration.MIGRATE,
-        ),
-        *(
-            concurrency.LOCK,
-            concurrency.ELECT,
-            auth.AUTH,
-            auth.USER,
-            auth.ROLE,
-            checks.CHECK,
-            completion.command("etcdctl"),
-            downgrade.DOWNGRADE,
-            context.OPTIONS,
-        ),
-    )
-    return run.run(run.tree("etcdctl", DESCRIPTION, commands, context.global_flags), words)
+    return commands.main(words)
 
 
 if __name__ == "__main__":
