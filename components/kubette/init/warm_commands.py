@@ -43,8 +43,8 @@ _STARTING_PROGRAMS = frozenset({"lock", "watch", "exec-watch", "migrate"})
 
 def may_fork(program: str, arguments: Sequence[str]) -> bool:
     """Return whether a command line can run outside the session in which it was typed."""
-    if program == "kubelet":  # A server that is started by hand should be one process.
-        return list(arguments) == ["--version"]
+    if program in ("etcd", "kubelet"):  # A server that a user starts by hand should be one process.
+        return list(arguments) == ["--version"] or programs.SCRATCH_ETCD_FLAG in arguments
     if program == "etcdctl":
         return _STARTING_PROGRAMS.isdisjoint(arguments)
     return program in programs.FORKED_COMMANDS

@@ -127,6 +127,17 @@ def test_a_command_runs_by_itself_where_a_fork_would_differ(box: Box, command: s
     assert typed(box, f"waiting {command}; where; finish") == ["itself"]
 
 
+@pytest.mark.parametrize(("flag", "place"), [("--name=by-hand", "itself"), (known.SCRATCH_ETCD_FLAG, "fork")])
+def test_of_the_servers_only_a_backups_temporary_etcd_is_forked(box: Box, flag: str, place: str) -> None:
+    script = f"""
+        etcd {flag} 2>log & job=$!
+        until_true 'grep -q "ready to serve" log'
+        reader=$(pgrep -nx etcd); where
+        kill -HUP $job; wait $job; echo $?
+    """
+    assert typed(box, script) == [place, "129"]
+
+
 def test_a_background_job_that_reads_its_terminal_is_stopped(box: Box) -> None:
     script = """
         echo 'set -m; etcdctl put key & wait $!; kill -l $?; kill -KILL $!' >job.sh

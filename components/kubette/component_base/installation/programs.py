@@ -37,7 +37,9 @@ OF_INIT = {
 # Our ctr works only with our runtime, so it must not hide the real one on a host.
 PROGRAMS = COMPONENTS | OF_INIT | {"ctr": "kubette.runtime.ctr:main"}
 # On a machine, PID 1 forks these commands (`init/warm_commands.py`). Those of init start quickly by themselves.
-FORKED_COMMANDS = ("etcdctl", "etcdutl", "crictl", "ctr", "kubeadm", "kubelet")
+FORKED_COMMANDS = ("etcdctl", "etcdutl", "crictl", "ctr", "kubeadm", "kubelet", "etcd")
+# The temporary member with which a backup or a restore reads a snapshot has this flag.
+SCRATCH_ETCD_FLAG = "--initial-cluster-token=scratch"
 WARM_CLIENT = "kubette.init.commands.warm_client:exit_if_run_by_init"
 
 SHEBANG_BYTES_MAX = 127  # Kernels before 5.1 truncate a longer line.

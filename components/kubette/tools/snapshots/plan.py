@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from shlex import quote
 
 from kubette.cluster.errors import CommandError
+from kubette.component_base.installation import programs
 from kubette.machines import spec
 from kubette.program_options.definitions.static_pods import MANIFESTS
 from kubette.tools.snapshots.lines import Beside, Call, Line, Until
@@ -124,7 +125,7 @@ def scratch_script(
     peer = f"http://127.0.0.1:{SCRATCH_PEER}"
     whose = [
         *("--name=scratch", f"--data-dir={scratch_folder(work)}", f"--initial-cluster=scratch={peer}"),
-        *(f"--initial-advertise-peer-urls={peer}", "--initial-cluster-token=scratch"),
+        *(f"--initial-advertise-peer-urls={peer}", programs.SCRATCH_ETCD_FLAG),
     ]
     urls = [f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}"]
     certificates = (
@@ -245,7 +246,7 @@ def restore(
 def until_ready(port: int) -> str:
     """Return a command that waits for the machine's own API server. Refusing anonymous clients counts as ready."""
     ask = f"curl -sk -m 5 -o /dev/null -w '%{{http_code}}' https://127.0.0.1:{port}/readyz"
-    return f"until {ask} | grep -qE '^(200|401|403)'; do sleep 0.3; done"
+    return f"until {ask} | grep -qE '^(200|401|403)'; do sleep 0.1; done"
 
 
 def old(member: Member, identity: str) -> list[str]:
@@ -399,13 +400,13 @@ systemctl stop {component}"""
     return [
         f"""mkdir -p {ASIDE}
 {moves}
-for pause in 0.2 0.3; do
+for pause in 0.05 0.1 0.15 0.2; do
     sleep $pause
     running=$({containers}) || true
     [ -n "$running" ] || exit 0
 done
 ! systemctl is-active --quiet kubelet || crictl stop $running || true
-until [ -z "$({pods}; {containers})" ]; do sleep 0.2; done"""
+until [ -z "$({pods}; {containers})" ]; do sleep 0.1; done"""
     ]
 
 

@@ -1,6 +1,7 @@
 """Carries out what a plan has for one machine, in a process that has entered it."""
 
 import contextlib
+import importlib
 import os
 import signal
 import subprocess
@@ -16,6 +17,30 @@ from kubette.tools.snapshots.lines import Call, Line, Until
 
 PAUSE_S = 0.05
 TAIL_LINES = 20
+# etcdctl and etcdutl import these only when they run.
+_OF_CALLS = (
+    "cryptography.hazmat.primitives.asymmetric.ec",
+    "cryptography.hazmat.primitives.asymmetric.ed25519",
+    "cryptography.hazmat.primitives.asymmetric.padding",
+    "cryptography.hazmat.primitives.asymmetric.rsa",
+    "cryptography.x509",
+    "encodings.idna",
+    "kubette.component_base.crypto.tls",
+    "kubette.component_base.crypto.tls_engine",
+    "kubette.etcd.storage.snapshot_files",
+    "kubette.etcd_client.channels",
+    "kubette.etcdctl.__main__",
+    "kubette.etcdctl.commands",
+    "kubette.etcdctl.etcdutl",
+    "kubette.etcdctl.loop_thread",
+    "kubette.etcdctl.storage",
+)
+
+
+def import_programs() -> None:
+    """Import what the calls need. Each script runs in a fork, which would otherwise import all that again."""
+    for module in _OF_CALLS:
+        importlib.import_module(module)
 
 
 def carry_out(lines: Sequence[Line], programs: Programs) -> int:
@@ -51,7 +76,8 @@ def _stop(*_: object) -> NoReturn:
 
 
 def _end(server: subprocess.Popen[bytes]) -> None:
-    server.terminate()
+    # After SIGTERM, etcd would first save data that nobody needs. After SIGKILL, a fork of PID 1 could not be awaited.
+    server.send_signal(signal.SIGHUP)
     server.wait()
 
 

@@ -102,6 +102,7 @@ class Machines:
             causes.check_disk(self._cluster_dir.root)
             also_check()
 
+        script.import_programs()
         programs = Programs()
         pids = {name: self._pids[name] for name in scripts}
         return on_machines.run_all(
