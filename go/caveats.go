@@ -12,14 +12,19 @@ import (
 type caveat struct{ Reason, Object, Message string }
 
 // caveatLog follows the file in which a cluster keeps its caveats. Unlike the
-// events, the file outlasts a rollback and the deletion of a namespace.
+// events, the file outlasts a rollback and the deletion of a namespace. When it
+// is full, it gets the suffix ".1" and a new one begins.
 type caveatLog struct {
 	path    string
 	failing []string // the reasons that fail a test, by default or by KUBETTE_FAIL_ON_CAVEATS
 
 	mu       sync.Mutex
-	position int
+	position map[string]int  // by a file's first line
 	listed   map[caveat]bool // without their objects
+}
+
+func newCaveatLog(path string, failing []string) *caveatLog {
+	return &caveatLog{path: path, failing: failing, position: map[string]int{}, listed: map[caveat]bool{}}
 }
 
 // report lists the caveats since its last call, or fails t for them.
@@ -42,14 +47,20 @@ func (l *caveatLog) report(t T) {
 	}
 }
 
-func (l *caveatLog) take() (found []caveat) {
-	content, _ := os.ReadFile(l.path) // The first caveat creates the file.
-	for l.position < len(content) {
-		line, _, isWhole := bytes.Cut(content[l.position:], []byte("\n"))
+func (l *caveatLog) take() []caveat {
+	return append(l.takeFrom(l.path+".1"), l.takeFrom(l.path)...)
+}
+
+func (l *caveatLog) takeFrom(path string) (found []caveat) {
+	content, _ := os.ReadFile(path) // The first caveat creates the file.
+	firstLine, _, _ := bytes.Cut(content, []byte("\n"))
+	first := string(firstLine)
+	for l.position[first] < len(content) {
+		line, _, isWhole := bytes.Cut(content[l.position[first]:], []byte("\n"))
 		if !isWhole {
 			break
 		}
-		l.position += len(line) + 1
+		l.position[first] += len(line) + 1
 		var next caveat
 		if json.Unmarshal(line, &next) == nil {
 			found = append(found, next)

@@ -28,7 +28,7 @@ type Cluster struct {
 	kubette string
 	kubectl string
 	reports reports
-	caveats caveatLog
+	caveats *caveatLog
 }
 
 // An Option changes the cluster that [Start] creates.
@@ -112,7 +112,7 @@ func (h *holder) awaitCluster() (*Cluster, error) {
 		return nil, failure
 	}
 	c := &Cluster{Name: ready.Name, Server: ready.Server, Kubeconfig: ready.Kubeconfig, kubectl: ready.Kubectl}
-	c.caveats = caveatLog{path: ready.Caveats, failing: ready.FailOnCaveats, listed: map[caveat]bool{}}
+	c.caveats = newCaveatLog(ready.Caveats, ready.FailOnCaveats)
 	for name, value := range ready.Env {
 		c.Env = append(c.Env, name+"="+value)
 	}

@@ -139,3 +139,20 @@ func TestAFailureIsReportedOnce(t *testing.T) {
 		t.Errorf("got reports for %v, want %v", got, want)
 	}
 }
+
+func TestCaveatsAreFollowedIntoTheNextFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "caveats.jsonl")
+	log := newCaveatLog(path, nil)
+	write := func(path, content string) {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(path, `{"reason": "A"}`+"\n")
+	log.take()
+	write(path+".1", `{"reason": "A"}`+"\n"+`{"reason": "B"}`+"\n")
+	write(path, `{"reason": "C"}`+"\n")
+	if got, want := log.take(), []caveat{{Reason: "B"}, {Reason: "C"}}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -26,6 +26,22 @@ def test_each_event_is_read_once_even_if_a_new_gateway_lists_it_again(tmp_path):
     assert listed("abcde") == ["Why: pod n/b, pod n/c, pod n/d and 1 more: Text."]
 
 
+def test_a_full_file_makes_room_and_a_reader_misses_nothing(tmp_path, monkeypatch):
+    monkeypatch.setattr(caveat_log, "CAVEATS_PER_FILE", 2)
+    path = tmp_path / "caveats"
+    reader = caveat_log.Reader(path)
+
+    def listed(names):
+        writer = caveat_log.Writer(path)
+        for name in names:
+            writer.add({"metadata": {"uid": name}})
+        return "".join(one.uid for one in reader.take())
+
+    assert [listed(names) for names in ("a", "abcb", "bcdef", "", "g")] == ["a", "bc", "def", "", "g"]
+    assert [one.uid for one in caveat_log.Reader(path).take()] == ["e", "f", "g"]
+    assert len(list(tmp_path.iterdir())) == 2
+
+
 def test_the_summary_of_a_run_keeps_a_caveat_on_its_line():
     report = pytest.TestReport("test_it", ("", 0, ""), {}, "passed", None, "call")
     setattr(report, caveat_summary.CAVEATS_ATTRIBUTE, [("Why", "role a\nb", "Text\x1b[2J.", "1")])
