@@ -32,10 +32,10 @@ def show_sides(sides: Mapping[str, Mapping[Row, float]]) -> None:
     lines = [["", *sides, *(f"{first} ÷ {name}" for name in others)]]
     for row, value in sides[first].items():
         figures = [shown(side.get(row), row.unit) for side in sides.values()]
-        ratios = [_ratio(value, sides[name].get(row)) for name in others]
+        ratios = [ratio(value, sides[name].get(row)) for name in others]
         lines.append([row.title, *figures, *ratios])
     show(lines)
 
 
-def _ratio(value: float, other: float | None) -> str:
+def ratio(value: float, other: float | None) -> str:
     return f"{value / other:.2f}" if other else ""

@@ -214,3 +214,14 @@ def test_bench_envtest_prints_the_suite_beside_upstream() -> None:
     command = [sys.executable, ROOT / "scripts" / "bench", "envtest", "--quick"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=1200)
     assert re.search(r"of its servers +(\| [\d,.]+ s +){2}\| [\d.]+", done.stdout), done.stdout + done.stderr
+
+
+@pytest.mark.long
+@pytest.mark.root
+@pytest.mark.needs("etcdctl")
+def test_bench_commands_times_the_host_a_machine_and_a_pod() -> None:
+    command = [sys.executable, ROOT / "scripts" / "bench", "commands", "--quick"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=500)
+    for title, figures in (("kubette restore", 1), ("machine: etcdctl get", 3), ("pod: 100 lookups", 1)):
+        row = rf"^\| {title}[^|]*(\| \d[^|]*){{{figures}}}\|"
+        assert re.search(row, done.stdout, re.MULTILINE), done.stdout + done.stderr
