@@ -31,7 +31,6 @@ LIBRARIES = (
     "concurrent.futures",
     "encodings.ascii",
     "encodings.idna",
-    "multiprocessing.connection",
     "ssl",
     "tomllib",
     "uvloop",
@@ -57,6 +56,7 @@ LIBRARIES = (
 AT_WORK = (
     "kubette.component_base.crypto.tls_engine",
     "kubette.etcd.app",
+    "kubette.etcdctl.commands",
     "kubette.kube_apiserver.app",
     "kubette.kubeadm.cli.init_join",
     "kubette.kubeadm.phases.init",
