@@ -59,8 +59,7 @@ class Addresses:
         return True
 
     async def choose(self, service: k8s.Service, family: str = "") -> str:
-        found = await self._etcd.range(self._prefix, prefix_end(self._prefix), keys_only=True)
-        used = {kv.key.removeprefix(self._prefix).decode() for kv in found.kvs}
+        used: set[str] = set()  # Most ranges are nearly empty, so this is read only after a collision.
         for network in await self.ranges.usable():
             if family_of(network) != (family or self.ranges.families[0]):
                 continue
@@ -77,9 +76,16 @@ class Addresses:
             start = self._rng.randint(first, last)
             for step in range(last - first + 1):
                 address = str(network[first + (start - first + step) % (last - first + 1)])
-                if address not in used and await self.claim(service, address):
+                if address in used:
+                    continue
+                if await self.claim(service, address):
                     return address
+                used |= await self._used()
         return None
+
+    async def _used(self) -> set[str]:
+        found = await self._etcd.range(self._prefix, prefix_end(self._prefix), keys_only=True)
+        return {kv.key.removeprefix(self._prefix).decode() for kv in found.kvs}
 
     async def claim(self, service: k8s.KubeObject, address: str, in_place_of: int = 0) -> bool:
         """Create the IPAddress, or replace the one at the given revision. Return whether that succeeded."""

@@ -126,6 +126,22 @@ async def test_a_full_range_is_followed_by_one_that_was_added() -> None:
     assert (await create(allocator, service("chosen", clusterIP="10.2.0.9")))["spec"]["clusterIP"] == "10.2.0.9"
 
 
+async def test_the_addresses_in_use_are_not_read_for_each_new_service() -> None:
+    class CountingEtcd(Etcd):
+        keys_read = 0
+
+        async def range(self, key: bytes, range_end: bytes = b"", keys_only: bool = False) -> Any:
+            found = await super().range(key, range_end, keys_only)
+            self.keys_read += len(found.kvs)
+            return found
+
+    etcd = CountingEtcd()
+    allocator = allocators(etcd, "10.96.0.0/12")
+    for number in range(20):
+        await create(allocator, service(f"s{number}"))
+    assert (len(etcd.data), etcd.keys_read) == (20, 0)
+
+
 async def test_a_chosen_address_is_refused_when_taken_or_outside() -> None:
     allocator = allocators(Etcd())
     await create(allocator, service("a", clusterIP="10.96.0.10"))
