@@ -33,6 +33,7 @@ from kubette.stdx import peers, ready, tasks, unix_sockets
 
 log = logs.logger(__name__)
 
+CLIENTS_MAX = 100  # PID 1 declines further commands, because its services need descriptors too.
 REQUEST_BYTES_MAX = 64 << 10
 _DESCRIPTORS_MAX = 32
 _DESCRIPTOR_NUMBER_MAX = 511  # The fork needs room for copies above it, and its limit may be 1,024.
@@ -58,6 +59,7 @@ def listen() -> socket.socket:
 
 async def serve(manager: Manager, scope: tasks.Scope, listener: socket.socket) -> None:
     """Accept clients until this is cancelled. Their connections live in `scope`."""
+    clients: set[asyncio.Task[None]] = set()
     with listener:
         while True:
             try:
@@ -65,8 +67,13 @@ async def serve(manager: Manager, scope: tasks.Scope, listener: socket.socket) -
             except OSError as error:
                 log.warning("Accepting a command failed", err=error)
                 await asyncio.sleep(_ACCEPT_PAUSE_S)
-            else:
-                scope.start(_serve_client(manager, connection))
+                continue
+            if len(clients) >= CLIENTS_MAX:
+                connection.close()
+                continue
+            client = scope.start(_serve_client(manager, connection))
+            clients.add(client)
+            client.add_done_callback(clients.discard)
 
 
 async def _serve_client(manager: Manager, connection: socket.socket) -> None:
@@ -88,13 +95,15 @@ def _maybe_spawn(connection: socket.socket) -> tuple[int, int] | None:
         if not has_streams or numbers[-1] > _DESCRIPTOR_NUMBER_MAX or not may_fork(program, argv[1:]):
             return None
         stdin, stdout, stderr, *others = received
-        caller = callers.read(peers.credentials(connection).pid, stdin)
+        caller_pid = peers.credentials(connection).pid
+        caller = callers.read(caller_pid, stdin)
         if caller is None:
             return None
+        environment.pop(programs.CALLER_VARIABLE, None)
         request = spawn.Request(
             argv=tuple(argv),
             program=argv[0],
-            environment=environment,
+            environment={programs.CALLER_VARIABLE: str(caller_pid), **environment},
             stdin=stdin,
             stdout=stdout,
             stderr=stderr,

@@ -5,12 +5,16 @@ The box's shells have no parent there, so every `etcdctl` whose parent is PID 1 
 """
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
+from harness.processes.eventually import eventually
 from harness.processes.init_box import CAN_UNSHARE, Box
 from kubette.component_base.installation import programs as known
 from kubette.machines.disk import programs
+from kubette.tools.checkpoints.processes import Processes
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not CAN_UNSHARE, reason="no user namespaces here")]
 
@@ -144,6 +148,22 @@ def test_a_background_job_that_reads_its_terminal_is_stopped(box: Box) -> None:
         script --quiet --command 'bash job.sh' /dev/null <input | grep -x 'TTIN.'
     """
     assert typed(box, script) == ["TTIN"]
+
+
+def test_a_checkpoint_counts_the_fork_as_a_part_of_its_login(box: Box) -> None:
+    script = "waiting etcdctl put key; echo $reader >/run/reader; until_true '[ -e /run/done ]'; finish"
+    run = Path(f"/proc/{box.pid}/root/run")
+    processes = Processes(box.pid)
+    with ThreadPoolExecutor() as pool:
+        pool.submit(typed, box, script)
+        try:
+            reader = eventually(lambda: (run / "reader").exists() and (run / "reader").read_text().strip())
+            described = processes.facts()
+        finally:
+            (run / "done").touch()
+    fork = f"etcdctl (pid {reader})"
+    assert [thing for thing in processes.of_logins if thing.endswith(fork)]
+    assert not [thing for thing in described if thing.endswith(fork)]
 
 
 def test_a_password_is_read_from_a_pipe(box: Box) -> None:

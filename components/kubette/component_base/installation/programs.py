@@ -40,6 +40,7 @@ PROGRAMS = COMPONENTS | OF_INIT | {"ctr": "kubette.runtime.ctr:main"}
 FORKED_COMMANDS = ("etcdctl", "etcdutl", "crictl", "ctr", "kubeadm", "kubelet", "etcd")
 # The temporary member with which a backup or a restore reads a snapshot has this flag.
 SCRATCH_ETCD_FLAG = "--initial-cluster-token=scratch"
+CALLER_VARIABLE = "KUBETTE_FORKED_FOR"  # Such a fork has this first in its environment, with the ID of its script.
 WARM_CLIENT = "kubette.init.commands.warm_client:exit_if_run_by_init"
 
 SHEBANG_BYTES_MAX = 127  # Kernels before 5.1 truncate a longer line.

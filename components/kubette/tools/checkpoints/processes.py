@@ -2,15 +2,18 @@
 
 import contextlib
 import os
+import re
 import signal
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
+from kubette.component_base.installation import programs
 from kubette.kernel import descriptors, mount_table, proc_stat
 from kubette.tools.chaos import targets
 from kubette.tools.checkpoints import facts
 
 _CHUNK_BYTES = 16 << 10
+_CALLER = re.compile(rb"%b=(\d{1,9})\0" % programs.CALLER_VARIABLE.encode())
 
 
 class _Status(NamedTuple):
@@ -34,7 +37,7 @@ class Processes:
 
     def facts(self) -> dict[str, str]:
         """Describe the processes, without the children that a container or a service forks, which come and go."""
-        found = {pid: status for pid in self._pids() if (status := self._status(pid))}
+        found = {pid: self._under_caller(pid, status) for pid in self._pids() if (status := self._status(pid))}
         self.of_logins.update(_thing(pid, found[pid]) for pid in _of_logins(found))
         return {
             _thing(pid, status): f"{status.started} {status.state in 'Tt'} {status.scheduling}"
@@ -42,6 +45,13 @@ class Processes:
             # A daemon that `kubectl exec` has left behind is a child of the container, in a session without a leader.
             if status.state != "Z" and (status.parent in (0, 1) or status.session not in found or status.state in "Tt")
         }
+
+    def _under_caller(self, pid: int, status: _Status) -> _Status:
+        """Make a command that PID 1 has forked the child of its script, which may belong to a login or a service."""
+        if status.parent != 1:
+            return status
+        marked = _CALLER.match(read_proc(f"{self._proc}/{pid}/environ"))
+        return status._replace(parent=int(marked[1])) if marked else status
 
     def pod_uids(self) -> dict[str, str]:
         """Return the UID of the pod of each process in a container."""
