@@ -103,6 +103,13 @@ def test_a_login_has_no_rights_over_the_hosts_kernel(server: Cluster) -> None:
         assert "sys_module" not in server.typed(MACHINE, "setpriv --dump")
 
 
+def test_pid_1_forks_a_command_so_that_its_script_imports_nothing_of_it(server: Cluster) -> None:
+    printed = server.typed(MACHINE, "kubette-python -X importtime /usr/bin/etcdctl version")
+    assert "etcdctl version: 3." in printed
+    assert "kubette.init.commands.warm_client" in printed
+    assert "kubette.etcdctl" not in printed
+
+
 def test_sysctl_remembers_a_host_wide_setting_and_says_that_it_has_no_effect(server: Cluster) -> None:
     of_host = Path("/proc/sys/vm/stat_interval")
     before = of_host.read_text()
