@@ -144,10 +144,11 @@ def test_an_error_of_the_doctor_has_its_age_and_goes_with_its_cause(page, mine):
     page.get_by_role("navigation").get_by_role("button", name="Why").click()
     problems = page.get_by_role("list", name="Problems")
     expect(problems).to_contain_text(re.compile(r"The doctor has found an error \(\d+s ago\)\."))
+    expect(problems).to_contain_text("The pod default/typo fails.")
     page.evaluate(REMEMBER_LINES)
     mine.kubectl("delete", "pod", "typo")
     expect(line).to_contain_text("The cluster works.")
-    assert len([text for text in page.evaluate("lines") if "doctor has found" in text and "typo" not in text]) <= 1
+    assert "Checking the cluster." in map(str.strip, page.evaluate("lines"))  # The repair has outdated the trial.
 
 
 def test_the_replica_that_survives_a_dead_worker_is_counted(page, mine):
