@@ -25,7 +25,7 @@ class Breakage:
     target: str  # The unit or the container that is broken. The script of the target "host" runs on the host.
     script: str  # It runs on the target's machine, with the words of breakage_helpers.sh.
     # This pattern only finds the decisive line in upstream's log. The whole line is compared. A breakage without one
-    # serves only to test a remedy.
+    # serves only to test the doctor's advice.
     line: str = ""
     cause: str = ""  # A finding of the doctor about this machine must match this pattern.
     log: str = ""  # The component that logs the line, if that is not the target.
@@ -60,14 +60,14 @@ class Breakage:
 
 def load() -> list[Breakage]:
     """Return the breakages whose symptoms are compared with upstream's."""
-    return [each for each in _read() if each.line]
+    return [each for each in every() if each.line]
 
 
 def with_cures() -> list[Breakage]:
-    return [each for each in _read() if each.cure]
+    return [each for each in every() if each.cure]
 
 
-def _read() -> list[Breakage]:
+def every() -> list[Breakage]:
     by_target = yaml.safe_load(Path(__file__).with_suffix(".yaml").read_text())
     return [Breakage(target=target, **fields) for target, listed in by_target.items() for fields in listed]
 

@@ -181,6 +181,9 @@ kubelet:
   script: remove $kubeconfig
   cure: node-not-joined sign-own-kubelet
   works: kubelet_works
+- name: kubelet-as-administrator
+  machine: controlplane
+  script: keep $kubeconfig; cp /etc/kubernetes/admin.conf $kubeconfig
 - name: swap-on
   script: |
     fallocate -l 2M /swapfile; chmod 600 /swapfile; mkswap /swapfile

@@ -146,7 +146,7 @@ def test_certificates_that_have_expired(cluster: Cluster, style: str, tmp_path: 
     try:
         reason = found(cluster, "certificate-expired")
         assert f"/{CLIENT[style][0]}: x509: certificate has expired or is not yet valid: current time " in reason
-        assert ("kubeadm certs renew all" if style == "kubeadm" else "sign a new one with the CA") in reason
+        assert ("renew etcd-healthcheck-client" if style == "kubeadm" else "sign a new one with the CA") in reason
         if style == "kubeadm":
             shown = cluster.typed("controlplane", "kubeadm certs check-expiration").splitlines()
             assert any(line.startswith("etcd-healthcheck-client") and "<invalid>" in line for line in shown)

@@ -8,18 +8,18 @@ domain.
 
 import random
 import re
-import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
 from harness.clusters import doctor_visits, unusual_cluster
-from harness.clusters.cluster import KUBETTE, UP_TIMEOUT_S, Cluster
+from harness.clusters.cluster import Cluster
+from harness.clusters.patients import apply, disks, machine_of, set_up, type_on
 from harness.processes.eventually import eventually
 from harness.session import rotation
 from judging import breakages
-from judging.breakages import UNITS, Breakage
+from judging.breakages import Breakage
 from kubette.stdx import polling
 
 pytestmark = [
@@ -73,32 +73,6 @@ def ward(new_cluster: Callable[..., Cluster]) -> Iterator[Ward]:
     made.close()
 
 
-def disks(cluster: Cluster) -> Path:
-    return cluster.home / cluster.name / "machines"
-
-
-def set_up(cluster: Cluster, style: str) -> None:
-    if style == "systemd":
-        cluster.up("--style=systemd", "--workers=0")
-        cluster.typed("controlplane", "install -D /var/lib/kubernetes/admin.kubeconfig /root/judge/admin.conf")
-    else:
-        unusual_cluster.set_up(cluster, breakages.PATCHES)
-        breakages.share_files(disks(cluster) / "controlplane", map(disks(cluster).joinpath, unusual_cluster.NODES))
-        witness = "new_pod witness; kubectl wait pod/witness-$node --for=condition=Ready --timeout=100s"
-        for machine, node in unusual_cluster.NODES.items():
-            cluster.typed(machine, breakages.with_helpers(witness, "", node))
-    doctor_visits.wait_healthy(cluster)
-
-
-def type_on(cluster: Cluster, machine: str, line: str) -> None:
-    print(f"{machine}# {line}")
-    if machine == "your computer":
-        environment = {**cluster.environment, "PATH": f"{Path(KUBETTE).parent}:{cluster.environment['PATH']}"}
-        subprocess.run(["bash", "-c", line], env=environment, timeout=UP_TIMEOUT_S, check=True)
-    else:
-        cluster.typed(machine, line, UP_TIMEOUT_S)
-
-
 def printed_remedies(cluster: Cluster, condition: str = "") -> list[tuple[str, str]]:
     found = PRINTED.findall(cluster.run("doctor").stdout)
     return list(dict.fromkeys((machine, line) for name, line, machine in found if condition in ("", name)))
@@ -111,7 +85,7 @@ def precious_files(cluster: Cluster) -> dict[bytes, Path]:
 
 def break_and_cure(cluster: Cluster, breakage: Breakage) -> None:
     condition, remedy = breakage.cure.split()
-    machine = breakage.machine or ("node01" if breakage.target in UNITS else "controlplane")
+    machine = machine_of(breakage)
 
     def script(text: str) -> str:
         return breakages.with_helpers(text, breakage.target, unusual_cluster.NODES[machine])
@@ -123,10 +97,7 @@ def break_and_cure(cluster: Cluster, breakage: Breakage) -> None:
     def has_remedy(findings: doctor_visits.Findings) -> bool:
         return any(each["id"] == condition and each.get("cure", {}).get("id") == remedy for each in findings)
 
-    if breakage.target == "host":
-        type_on(cluster, "your computer", f"cluster={cluster.name}; {breakage.script}")
-    else:
-        cluster.typed(machine, script(breakage.applying), UP_TIMEOUT_S)
+    apply(cluster, breakage)
     doctor_visits.wait_for(cluster, has_remedy)
     eventually(symptom, what="the symptom appears")
     before = precious_files(cluster)

@@ -52,12 +52,9 @@ def journal(unit: str) -> str:
     return shell_quoting.command("journalctl", flags=["-u", unit, "-n", "20"])
 
 
-def containers(component: str) -> str:
-    return shell_quoting.command("crictl ps -a", flags=["--name", component])
-
-
 def look_at(facts: Facts, component: str) -> str:
-    return containers(component) if any(each.manifest(component) for each in facts.machines) else journal(component)
+    is_static = any(machine.manifest(component) for machine in facts.machines)
+    return shell_quoting.command("crictl ps -a", flags=["--name", component]) if is_static else journal(component)
 
 
 def certificate(path: str) -> str:

@@ -13,16 +13,18 @@ from kubette.tools.doctor import commands, conditions, finding, reading
 from kubette.tools.doctor.conditions import control_plane, failures, nodes
 from kubette.tools.doctor.conditions.caveats import recorded
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import NOTE, Condition, Finding, Seen, rule
+from kubette.tools.doctor.finding import Condition, Finding, Seen
+from kubette.tools.doctor.parts import HOST, OBJECTS
 
 _OF_MACHINE = (
     *conditions.rules_in("host", "machines", "certificates", "etcd"),
     *(control_plane.apiserver_down, failures.client_refused, failures.list_failed),
 )
 _OF_OBJECTS = (
-    *(nodes.not_ready, nodes.cordoned, nodes.pressure, control_plane.webhook_down),
+    *(nodes.not_ready, nodes.cordoned, nodes.pressure, control_plane.webhook_down, control_plane.apiservers_skew),
+    *(control_plane.component_skew, control_plane.kubelet_skew, control_plane.proxy_skew),
     *conditions.rules_in("references", "services", "workloads", "budgets", "deletions", "storage", "scheduling"),
-    *conditions.rules_in("pods", "programs", "stated"),
+    *conditions.rules_in("pods", "programs"),
 )
 # Advice that needs a container, a node's machine or an image, and what a user can do in its place.
 _SUBSTITUTES = {
@@ -33,14 +35,14 @@ _SUBSTITUTES = {
 _KUBECTL = re.compile(r"(^|[:;] )kubectl ")
 
 
-@rule(failures.untried.id, NOTE, failures.untried.title)
+@HOST.note(failures.untried.id, failures.untried.title)
 def _untried(_: Facts) -> Iterator[Seen]:
     why = "this is a copy, which runs no pods and reaches nothing"
     what = f"{why}, so the checks of Services, DNS, pods' ports and logs, kubelets and webhooks do not apply"
     yield Seen("not tried", what, why, "check those in the original")
 
 
-@rule("caveat", NOTE, "a copy has guessed something")
+@OBJECTS.note("caveat", "a copy has guessed something")
 def _guesses(facts: Facts) -> Iterator[Seen]:
     """Give each reason one note, because a large cluster has hundreds of caveats."""
     for reason, alike in sorted(reading.grouped(recorded(facts), lambda caveat: caveat.reason).items()):

@@ -26,6 +26,8 @@ _OVERDUE_S = 3.0
 _EVENT_AGE_S_MAX = 600.0
 # Every pod and every node has these events.
 _ROUTINE = re.compile(r"Scheduled|Pull\w+|Created|Start\w+|Killing|Successful\w+|Node(Has|Alloc|Ready).*|Registered.*")
+# Rules judge these by the present state, which an event outlasts.
+_JUDGED = re.compile(r"BackOff|Failed(Create\w*|Mount|Scheduling)?|\w+NotReady|ProvisioningFailed|Unhealthy")
 # Programs complain about each other while they start, so a cluster that works is held to these limits too.
 _SPAN_S_MIN = 10.0
 _SETTLING_S = 20.0
@@ -118,7 +120,7 @@ def of_events(facts: Facts, findings: Sequence[Finding]) -> list[Entry]:
         age_s = facts.now - reading.event_time(event)
         is_failing = str(about) in places or f"{about.namespace}/{about.name}".startswith(families)
         reason = event.get("reason", "")
-        is_known = _ROUTINE.fullmatch(reason) or reason in reading.JUDGED_REASONS or caveats.LABEL in meta.labels(event)
+        is_known = _ROUTINE.fullmatch(reason) or _JUDGED.fullmatch(reason) or caveats.LABEL in meta.labels(event)
         if is_failing and age_s < _EVENT_AGE_S_MAX and not is_known:
             lines.append(Line(str(about), "", age_s, f"{reason}: {event.get('message')}"))
     lines.sort(key=lambda line: line.age_s)

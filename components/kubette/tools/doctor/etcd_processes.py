@@ -48,7 +48,8 @@ def running() -> Iterator[Process]:
     for pid, words in of_program("etcd").items():
         if not _is_in_our_network(pid):
             continue
-        process = Process(pid, command_lines.of_etcd_variables(_environment(pid)) | command_lines.flags(words))
+        variables = dict(each.partition("=")[::2] for each in read_text(f"/proc/{pid}/environ").split("\0"))
+        process = Process(pid, command_lines.of_etcd_variables(variables) | command_lines.flags(words))
         # With a configuration file, etcd ignores its flags and variables.
         if configuration := process.file("config-file"):
             process = Process(pid, command_lines.of_etcd_file(mapping(read_text(configuration))))
@@ -65,7 +66,3 @@ def _is_in_our_network(pid: int) -> bool:
         return os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net")
     except OSError:
         return False  # It has just exited.
-
-
-def _environment(pid: int) -> dict[str, str]:
-    return dict(variable.partition("=")[::2] for variable in read_text(f"/proc/{pid}/environ").split("\0"))

@@ -4,15 +4,12 @@ from collections.abc import Mapping
 
 from kubette.apimachinery.objects import Object
 from kubette.stdx import go_urls
-from kubette.tools.doctor import links, settings
+from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
-from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.links import Address, Component, Link, link
 
-_OF_REQUESTS = ("list-failed", "write-failed", "client-refused")
-FORBIDDEN = link(
-    *_OF_REQUESTS, "logs-unavailable", "administrator-forbidden", "kubectl-misconfigured", about=Failure.FORBIDDEN
-)
+REMOVED = "the member has been permanently removed from the cluster"
+MEMBER_DATA = "its directory `member`"
+_LINES_OF_A_RESTART = 8
 _LOOPBACKS = ("127.0.0.1", "::1", "localhost")
 
 
@@ -29,6 +26,10 @@ def best(facts: Facts) -> Etcd | None:
 def with_quorum(facts: Facts) -> Etcd | None:
     etcd = best(facts)
     return etcd if etcd and not etcd.read_error else None
+
+
+def members(facts: Facts) -> tuple[Object, ...]:
+    return (with_quorum(facts) or Etcd()).members  # Without a quorum, none can be changed.
 
 
 def flags(machine: Machine) -> Mapping[str, str]:
@@ -63,46 +64,21 @@ def machine_at(facts: Facts, url: str) -> Machine | None:
     return None
 
 
-def name_of(member: Object) -> str:
-    return str(member.get("name") or f"{member['ID']:x}")
+def last_words(machine: Machine) -> str:
+    if machine.etcd and not machine.etcd.error:
+        return ""
+    log = reading.last_run(machine.log("etcd"))
+    if machine.etcd and machine.etcd.settings:
+        # A running process has got over an earlier run's error, unless it has only just begun its next attempt.
+        log = machine.log("etcd")[-_LINES_OF_A_RESTART:]
+    # Upstream only warns of the removal.
+    return reading.last_error(log) or (REMOVED if any(REMOVED in line for line in log) else "")
+
+
+def is_ailing(machine: Machine) -> bool:
+    return bool(machine.etcd and (machine.etcd.error or machine.etcd.read_error))
 
 
 def machine_of(facts: Facts, member: Object) -> Machine | None:
     urls = (*(member.get("clientURLs") or ()), *(member.get("peerURLs") or ()))
     return next(filter(None, (machine_at(facts, url) for url in urls)), None)
-
-
-def member_on(facts: Facts, machine: Machine) -> Object | None:
-    """Return a machine's entry in the cluster's member list."""
-    etcd = best(facts)
-    return next((each for each in etcd.members if machine_of(facts, each) is machine), None) if etcd else None
-
-
-def effects_on_api(machine: Machine) -> tuple[Link, ...]:
-    """Return what follows when a machine's member serves nobody, and its API server has no other."""
-    servers = machine.flags("kube-apiserver").get("etcd-servers", "").split(",")
-    if not all(is_loopback(url) or host(url) == machine.address for url in servers):
-        return ()
-    here = (machine.name,)
-    effects = [
-        link("apiserver-unreachable"),
-        link(*links.EXITS, at=here, about=Component("kube-apiserver")),
-        link(*links.EXITS, at=here, about=Failure.LOST_LEASE),
-        # A load balancer sends some requests there, until its health checks fail.
-        *(link(*_OF_REQUESTS, about=failure) for failure in (Failure.CLOSED, Failure.TIMEOUT, Failure.OF_ETCD)),
-        link("client-refused", about=Address(settings.api_address(machine))),
-    ]
-    if host(settings.server(machine, settings.KUBELET_KUBECONFIG)) in (settings.api_address(machine), *_LOOPBACKS):
-        effects.append(link("node-not-ready", "logs-unavailable", at=links.places(machine)))
-    return tuple(effects)
-
-
-def effects_of_absence(facts: Facts, machine: Machine) -> tuple[Link, ...]:
-    """Return the findings that say only that a machine's member does not work."""
-    member = member_on(facts, machine) or {}
-    return (
-        link("etcd-unavailable", "etcd-member-unreachable", at=(machine.name, member.get("name", ""))),
-        *(link("etcd-member-unstarted", about=Address(url)) for url in member.get("peerURLs", ())),
-        link(*links.EXITS, at=(machine.name,), about=Component("etcd")),
-        *effects_on_api(machine),
-    )

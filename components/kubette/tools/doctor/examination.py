@@ -4,27 +4,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from kubette.machines import layout, spec
-from kubette.machines.isolation import processes
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
-from kubette.tools.doctor import (
-    changes,
-    conditions,
-    copies,
-    errors,
-    finding,
-    gather,
-    last_healthy,
-    logs,
-    machine_report,
-    plumbing,
-    report,
-    user_kubeconfig,
-)
+from kubette.tools.doctor import changes, conditions, copies, errors, finding, last_healthy, logs, plumbing, report
 from kubette.tools.doctor.conditions import host
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import Finding
-from kubette.tools.doctor.links import GATEWAY
+from kubette.tools.doctor.machine_report import obstacles
+from kubette.tools.doctor.user_kubeconfig import complaint
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,17 +27,14 @@ class Examination:
         return bool(finding.faults(self.findings))
 
     def text(self) -> str:
-        return report.text(self.cluster, self.findings, self.checked, self.facts.probes, self.observed)
+        return report.text(self.cluster, self.findings, self.checked, self.observed)
 
     def document(self) -> dict[str, object]:
-        return report.document(self.cluster, self.findings, self.facts.probes, self.observed, self.checked)
+        return report.document(self.cluster, self.findings, self.checked, self.observed)
 
 
 def run(
-    cluster_dir: layout.Layout,
-    cluster: spec.Cluster,
-    user_env: Mapping[str, str] | None = None,
-    is_asked: bool = False,
+    cluster_dir: layout.Layout, cluster: spec.Cluster, user_env: Mapping[str, str] | None = None, is_asked: bool = False
 ) -> Examination:
     """Examine a cluster. `user_env` names a kubeconfig to try too.
 
@@ -58,10 +42,9 @@ def run(
     then is a healthy cluster recorded, because their next question is compared with that record.
     """
     began = SYSTEM_CLOCK.monotonic()
-    facts = _gather(cluster_dir, cluster, is_asked)
+    facts = plumbing.facts_of(cluster_dir, cluster, is_asked)
     if user_env is not None and facts.knows("namespaces") and not cluster.by_hand:
-        complaint = user_kubeconfig.complaint(dict(user_env), cluster.api_port, facts)
-        facts = replace(facts, kubectl_complaint=complaint)
+        facts = replace(facts, kubectl_complaint=complaint(dict(user_env), cluster.api_port, facts))
     table = conditions.TABLE if facts.machines else conditions.rules_in("host")
     findings = copies.examine(facts) if facts.copy else finding.examine(facts, table)
     has_failure = bool(finding.faults(findings))
@@ -69,43 +52,16 @@ def run(
     present = last_healthy.look(cluster_dir, cluster, facts.objects or {})
     api_error = facts.api_error if facts.is_running and facts.objects is None else ""
     events = errors.of_events(facts, findings) if has_failure else []
-    observed = _with_changes(report.Observed(entries, api_error, events=events), cluster_dir, facts, present)
+    observed = report.Observed(entries, facts.probes, api_error, events=events)
+    observed = _with_changes(observed, cluster_dir, facts, present)
     is_busy = any(each.id == host.BUSY for each in findings)  # That note also hides the timeouts of a firewall.
     if (has_failure or is_busy) and any(facts.powered):
-        obstacles = machine_report.obstacles(host_view.running_machines(cluster_dir), facts.machines[0].address)
-        observed = replace(observed, obstacles=obstacles)
+        found = obstacles(host_view.running_machines(cluster_dir), facts.machines[0].address)
+        observed = replace(observed, obstacles=found)
     is_doubtful = facts.injected_faults or facts.operations or is_busy
     if is_asked and not has_failure and not is_doubtful:
         last_healthy.remember(cluster_dir, cluster, present)
     return Examination(cluster_dir.root.name, facts, findings, observed, len(copies.TABLE if facts.copy else table))
-
-
-def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster, is_asked: bool) -> Facts:
-    """Return the facts with the processes that are stalled. Without the supervisor, the facts have no machines."""
-    if not cluster_dir.is_running():
-        return gather.gather(cluster_dir, cluster, is_asked=is_asked)
-    stopped = dict(plumbing.on_host(cluster_dir))
-    silent = {}
-    if plumbing.SUPERVISOR in stopped or plumbing.is_supervisor_silent(cluster_dir):
-        silent[plumbing.SUPERVISOR] = "a request for its status has timed out"
-        return Facts(SYSTEM_CLOCK.host_wall(), stopped=stopped, silent=silent)
-    init_pids = host_view.running_machines(cluster_dir)
-    before = plumbing.components(init_pids)
-    paused = {before[pid]: pid for pid in sorted(processes.stopped_by_signal() & before.keys())}
-    stopped |= {plumbing.name(*component): pid for component, pid in paused.items()}
-    began = SYSTEM_CLOCK.monotonic()
-    frozen = [name for program, name in paused if program == plumbing.INIT]
-    facts = gather.gather(cluster_dir, cluster, frozen, is_asked=is_asked)
-    changed = before.items() ^ plumbing.components(init_pids).items()
-    restarted = tuple(sorted({machine for _, (program, machine) in changed if program == "kube-apiserver"}))
-    if facts.objects is None and plumbing.has_waiting_connections(cluster.api_port):
-        silent[GATEWAY] = f"it accepts no connections on port {cluster.api_port}"
-    # A busy host would slow down all machines alike.
-    is_host_excused = facts.threads_per_cpu < host.BUSY_THREADS_PER_CPU or any(each.units for each in facts.powered)
-    if is_host_excused and SYSTEM_CLOCK.monotonic() - began >= gather.SCRIPT_TIMEOUT_S:
-        inits = [plumbing.name(plumbing.INIT, machine.name) for machine in facts.powered if not machine.units]
-        silent |= dict.fromkeys(inits, "systemctl show did not return")
-    return replace(facts, stopped=stopped, silent=silent, restarted_servers=restarted)
 
 
 def _with_changes(

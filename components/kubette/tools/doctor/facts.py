@@ -6,7 +6,7 @@ only if it could look, which `Facts.knows` and `Machine.is_down` tell.
 """
 
 import math
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, cast
@@ -25,6 +25,8 @@ from kubette.tools.log_check.incidents import Incident
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 HOLLOW_NODES = "hollow-nodes"  # the unit that plays the nodes of a copy
 BALANCERS = ("haproxy", "keepalived", "nginx")  # the units of a user's own load balancer
+# With this many runnable threads per CPU, healthy components miss the doctor's short timeouts.
+BUSY_THREADS_PER_CPU = 4
 
 UNLISTED = "/"  # The entries of a directory that the host may not read. No entry can have this name.
 
@@ -40,28 +42,20 @@ class File:
 
 @dataclass(frozen=True, slots=True)
 class Certificate:
-    """One certificate.
-
-    `path` is its file, or `FILE (client certificate)` inside a kubeconfig; `signer` the path of the CA of this machine
-    that signed it.
-    """
-
-    path: str
+    path: str  # its file, or `FILE (client certificate)` inside a kubeconfig
     subject: str
     issuer: str
     not_before: float
     not_after: float
     names: tuple[str, ...] = ()
-    signer: str = ""
     key: str = ""  # fingerprint of its public key
     is_ca: bool = False
-    bundled: tuple[str, ...] = ()  # the keys of the further certificates in its file
-    signer_key: str = ""  # It tells which certificate of a bundle has signed.
+    signer_key: str = ""  # that of the CA on this machine that has signed it
     members: tuple["Certificate", ...] = ()  # A file with several certificates lists each, with its own dates.
 
     @property
     def all_keys(self) -> set[str]:
-        return {self.key, *self.bundled}
+        return {self.key, *(member.key for member in self.members)}
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,10 +79,6 @@ class Manifest:
     def component(self) -> str:
         """Return the component that the pod's name stands for, or else the file's name, even if it is broken."""
         return self.name if self.name in CONTROL_PLANE else self.path.rpartition("/")[2].removesuffix(".yaml")
-
-    @property
-    def container(self) -> k8s.Container:
-        return cast(k8s.Container, self.pod.container)
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,21 +173,18 @@ class Machine:
     folders: Mapping[str, File] = field(default_factory=dict)
     manifests: tuple[Manifest, ...] = ()
     certificates: tuple[Certificate, ...] = ()
-    # path of a private or public key → fingerprint of the public key
-    keys: Mapping[str, str] = field(default_factory=dict)
+    # path of private or public keys → the public keys' fingerprints. A file with several serves to rotate a key.
+    keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     units: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     journals: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     containers: tuple[Container, ...] = ()
     commands: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # component → its command line, as configured
-    programs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # unused, but a released argument
     etcd: Etcd | None = None
     node: str = ""  # the name of its Node, if that is known
     api_port: int = 6443
     is_reset: bool = False
     uptime_s: float = math.inf
     inotify_error: str = ""
-    # path of a file with several public keys → all their fingerprints
-    key_bundles: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     started_at: float = 0.0  # by the host's clock
     knows_containers: bool = True  # Otherwise its runtime has not listed them, and they may well run.
 
@@ -213,9 +200,19 @@ class Machine:
         """Return the flags that a component is started with."""
         return command_lines.flags(self.commands.get(component, ()))
 
-    def flag_values(self, component: str, flag: str) -> list[str]:
-        """Return every value of a flag that may be repeated."""
-        return command_lines.all_values(self.commands.get(component, ())).get(flag, [])
+    def readers(self, *paths: str) -> list[str]:
+        """Return the components that read these files. A path may name a certificate inside a kubeconfig."""
+        files = {path.partition(" (")[0] for path in paths}
+        found = {name for name in self.commands if files & set(self.flags(name).values())}
+        if any(file.startswith(("/var/lib/kubelet/", "/etc/kubernetes/kubelet.conf")) for file in files):
+            found.add("kubelet")
+        return sorted(found)
+
+    def key(self, path: str) -> str:
+        return next(iter(self.keys.get(path, ())), "")
+
+    def text(self, path: str) -> str:
+        return self.files[path].text if path in self.files else ""
 
     def manifest(self, component: str) -> Manifest | None:
         """Return the manifest from which the kubelet runs a component."""
@@ -311,14 +308,13 @@ class Facts:
     name: str = ""  # what `--name` needs; empty for the default cluster
     # UID of a pod, name of its container, restart count → the end of that run's log
     logs: Mapping[tuple[str, str, int], tuple[LogLine, ...]] = field(default_factory=dict)
-    custom_objects: tuple[Object, ...] = ()
-    injected_faults: tuple[str, ...] = ()  # the commands of those in force
+    # the command of a fault in force → what it has done, or nothing if it has not hit yet
+    injected_faults: Mapping[str, str] = field(default_factory=dict)
     kubectl_complaint: str = ""  # why the user's kubectl cannot use the cluster
     stopped: Mapping[str, int] = field(default_factory=dict)  # a process that waits for SIGCONT → its PID on the host
     silent: Mapping[str, str] = field(default_factory=dict)  # a process of kubette → what it has not responded to
     client_authorities: tuple[str, ...] = ()  # the keys of the client CAs that API servers have ever published in etcd
     copy: Copy | None = None
-    fault_proofs: Mapping[str, str] = field(default_factory=dict)  # a fault in force that has hit → what it has done
     ended_faults: tuple[str, ...] = ()  # the commands of those that have only just ended
     restarted_servers: tuple[str, ...] = ()  # the machines whose API server ended or started during the probes
     utc_offset_s: float = 0.0  # of the host's time zone, which the machines share
@@ -339,8 +335,21 @@ class Facts:
         return next((machine for machine in self.machines if machine.node_name == node), None)
 
     @property
-    def is_emptied(self) -> bool:
-        """Return whether etcd has lost the data. Users can also delete the one key, or never write it."""
+    def is_busy(self) -> bool:
+        """Return whether the host's load excuses a timeout. During an injected fault, that is the likelier cause."""
+        return self.threads_per_cpu >= BUSY_THREADS_PER_CPU and not any(self.injected_faults.values())
+
+    def excuses(self, error: str) -> bool:
+        return self.is_busy and failures.classify(error) is failures.Failure.TIMEOUT
+
+    def failed(self, need: Need, machine: str | None = None) -> list[Probe]:
+        """Return the probes whose failure counts. The lists have had a second, longer attempt."""
+        tried = self.tried(need, Outcome.FAILED, machine)
+        return [probe for probe in tried if need is Need.LIST or not self.excuses(probe.detail)]
+
+    @property
+    def is_empty(self) -> bool:
+        """Return whether etcd has no cluster's data. Users can also delete the one key, or never write it."""
         if self.copy or not any(machine.etcd and machine.etcd.lacks for machine in self.machines):
             return False
         has_stale_lists = any(machine.staleness and not machine.staleness.clients for machine in self.machines)
@@ -351,7 +360,7 @@ class Facts:
         """Return whether the list of this resource is reliable, so that an object's absence means something."""
         if self.copy and resource in self.copy.lacks:
             return False
-        return resource in (self.objects or {}) and not self.is_emptied
+        return resource in (self.objects or {}) and not self.is_empty
 
     def listed(self, resource: str) -> list[Object]:
         """Return the objects of a resource, or none if the API server did not list them."""
@@ -372,3 +381,7 @@ class Facts:
     @property
     def powered(self) -> Iterator[Machine]:
         return (machine for machine in self.machines if machine.state == "running")
+
+
+def names(machines: Iterable[Machine]) -> tuple[str, ...]:
+    return tuple(machine.name for machine in machines)

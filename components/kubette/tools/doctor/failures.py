@@ -21,19 +21,11 @@ class Failure(Enum):
     NOT_LISTENING = re.escape(NO_SERVER)
     ONLY_ON_LOOPBACK = re.escape(ON_LOOPBACK)
     NOT_FORWARDED = re.escape(OBSTACLES)
-    LOST_LEASE = "leaderelection lost"
-    NO_SANDBOX_IMAGE = "failed to get sandbox image"
-    NO_NETWORK_PLUGIN = "NetworkPluginNotReady"
-    NO_RUNTIME = "validate CRI v1"
-    SWAP_ON = "running with swap on"
-    TAINTED = "untolerated taint"
-    NOT_CONVERTED = "conversion webhook"
+    OF_WEBHOOK = "conversion webhook|failed calling webhook"
     UNDECRYPTABLE = "unable to transform|no matching (prefix|key)|identity transformer tried|decrypt"
     DENIED_BY_ETCD = "etcdserver: (permission denied|user name is empty)"
-    OF_ETCD = "etcdserver"
     NO_INOTIFY = "(?i:(inotify|fsnotify|watcher).*(too many open files|no space left on device))"
     NO_SPACE = "(?i:no space left on device|disk quota exceeded)"
-    PORT_IN_USE = "already in use"
     WRONG_NAME = "x509: .*(, not |certificate for |wanted to match )"
     WRONG_DATE = "x509: .*(expired|not yet valid)"
     UNVERIFIED = "x509|unknown authority"
@@ -56,3 +48,8 @@ OF_CONNECTION = (Failure.UNRESOLVED, Failure.REFUSED, Failure.NO_ROUTE, Failure.
 
 def classify(error: str) -> Failure:
     return next(failure for failure in Failure if re.search(failure.value, error))
+
+
+def webhook_in(error: str) -> str | None:
+    found = re.search(r'failed calling webhook \\*"([^"\\]+)', error)
+    return found[1] if found else None

@@ -27,9 +27,8 @@ from kubette.program_options.definitions.static_pods import MANIFESTS
 from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
-from kubette.tools.doctor import copy_facts, machine_files, machine_report, manifests, pki, pod_logs, settings
-from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
-from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome, Probe
+from kubette.tools.doctor import copy_facts, logs, machine_files, machine_report, manifests, pki, settings
+from kubette.tools.doctor.facts import BUSY_THREADS_PER_CPU, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.probes import from_host, from_machines, lists, targets
 from kubette.tools.log_check import reader
@@ -52,14 +51,9 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
     status = host_view.status(cluster_dir) if cluster_dir.is_running() else None
     states = {each["name"]: each for each in status["machines"]} if status else {}
     installation = status["installation"] if status else []
-    wanted = {
-        m.name: machine_report.Wanted(
-            cluster.style, m.role == "control-plane", m in cluster.etcd_members, cluster.abilities.machines_are_nodes
-        )
-        for m in cluster.nodes
-    }
-    pids = {name: each["pid"] for name, each in states.items() if each["state"] == "running" and name in wanted}
-    started = machine_report.start_all({name: pid for name, pid in pids.items() if name not in silent}, wanted)
+    on = {name: each["pid"] for name, each in states.items() if each["state"] == "running"}
+    pids = {machine.name: on[machine.name] for machine in cluster.nodes if machine.name in on}
+    started = machine_report.start_all(cluster, {name: pid for name, pid in pids.items() if name not in silent})
     try:
         listing = _listing(cluster_dir, cluster, is_asked) if states else lists.Listing(error="the cluster is stopped")
         is_late = Failure.TIMEOUT in (classify(listing.error), *(probe.failure for probe in listing.probes))
@@ -68,8 +62,8 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         # Ages are counted from here, so that slow probes do not make a lease look old.
         now = clocks.now(cluster_dir)
     finally:
-        reports = machine_report.finish_all(started, SCRIPT_TIMEOUT_S)
-    machines = tuple(_machine(cluster_dir, m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes)
+        outputs = machine_report.outputs(started, SCRIPT_TIMEOUT_S)
+    machines = tuple(_machine(cluster_dir, m, states.get(m.name), outputs.get(m.name, "")) for m in cluster.nodes)
     unusable = os_errors.disk_error(cluster_dir.root)
     facts = Facts(
         now,
@@ -88,7 +82,6 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         dns_domain=cluster.dns_domain,
         is_asked=is_asked,
         being_deleted=listing.being_deleted(),
-        custom_objects=listing.custom_objects(),
         utc_offset_s=time.localtime(now).tm_gmtoff,
         own_faults=tuple(reader.recent_faults(cluster_dir)),
         disk_fault=f"{cluster_dir.root}: {system_errors.cause(unusable)}" if unusable else "",
@@ -102,7 +95,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
     facts = dataclasses.replace(facts, machines=named, endpoint=settings.endpoint(facts))
     published = facts.find(resources.CONFIGMAPS, "kube-system/extension-apiserver-authentication")
     authorities = pki.certificate_keys(settings.field(published, "data", "client-ca-file") or "")
-    facts = dataclasses.replace(facts, logs=pod_logs.read(cluster_dir, facts), client_authorities=authorities)
+    facts = dataclasses.replace(facts, logs=logs.of_pods(cluster_dir, facts), client_authorities=authorities)
     left_s = max(SECOND_ROUND_S_MIN, began + WHOLE_S - SYSTEM_CLOCK.monotonic())
     probes = tuple(_probes(facts, listing, pids, left_s))
     facts = dataclasses.replace(facts, probes=probes, threads_per_cpu=(load_before + _threads_per_cpu()) / 2)
@@ -117,12 +110,9 @@ def _with_faults(cluster_dir: layout.Layout, cluster: spec.Cluster, facts: Facts
     in_force = [each for each in fault_journal.in_force(cluster_dir) if each["event"] != fault_journal.LAPSED]
     recent = [each for each in fault_journal.read(cluster_dir) if each["time"] > SYSTEM_CLOCK.host_wall() - RECOVERY_S]
     ended = [each for each in recent if each["event"] in (fault_journal.HEALED, fault_journal.LAPSED)]
-    return dataclasses.replace(
-        facts,
-        injected_faults=tuple(map(command, in_force)),
-        fault_proofs={command(each): each["proof"] for each in in_force if each["event"] == fault_journal.HIT},
-        ended_faults=tuple(map(command, ended)) if facts.is_running else (),
-    )
+    proofs = {command(each): each["proof"] if each["event"] == fault_journal.HIT else "" for each in in_force}
+    ended_faults = tuple(map(command, ended)) if facts.is_running else ()
+    return dataclasses.replace(facts, injected_faults=proofs, ended_faults=ended_faults)
 
 
 def _threads_per_cpu() -> float:
@@ -150,42 +140,33 @@ def _probes(facts: Facts, listing: lists.Listing, pids: dict[str, int], timeout_
     return probes
 
 
-def _machine(
-    cluster_dir: layout.Layout, machine: spec.Machine, state: MachineStatus | None, report: machine_report.Report | None
-) -> Machine:
+def _machine(cluster_dir: layout.Layout, machine: spec.Machine, state: MachineStatus | None, output: str) -> Machine:
+    """Add what the host knows of a machine to what the machine has told."""
     root = cluster_dir.machine_root(machine.name)
-    report = report or machine_report.Report()
-    files = {**machine_files.read(root), **report.files}
-    texts = {path: file.text for path, file in files.items() if file.text}
-    certificates, keys = pki.read(texts)
+    told = machine_report.read(machine.name, output)
+    files = {**machine_files.read(root), **told.files}
+    certificates, keys = pki.read({path: file.text for path, file in files.items() if file.text})
     uptime_s = SYSTEM_CLOCK.host_wall() - state["startedAt"] if state else math.inf
     booted = clocks.now(cluster_dir, machine.name) - uptime_s
     static_pods = sorted(path for path in files if path.startswith(MANIFESTS + "/") and "/." not in path)
-    return Machine(
-        machine.name,
-        machine.role,
-        machine.address,
-        state["state"] if state else "off",
-        str(state["reason"] or "") if state else "",
-        files,
-        report.folders or machine_files.read_folders(root),
-        tuple(manifests.read(path, files[path].text) for path in static_pods),
-        certificates,
-        keys,
-        report.units,
-        report.journals,
-        machine_report.of_this_boot(report.containers, booted),
-        manifests.commands(Disk(root), report.command_lines),
-        report.programs,
-        report.etcd,
+    return dataclasses.replace(
+        told,
+        role=machine.role,
+        address=machine.address,
+        state=state["state"] if state else "off",
+        reason=str(state["reason"] or "") if state else "",
+        files=files,
+        folders=told.folders or machine_files.read_folders(root),
+        manifests=tuple(manifests.read(path, files[path].text) for path in static_pods),
+        certificates=certificates,
+        keys=keys,
+        containers=machine_report.of_this_boot(told.containers, booted),
+        commands=manifests.commands(Disk(root), told.commands),
         node=machine.node_name,
         api_port=machine.found.api_port,
         is_reset=machine.found.is_reset,
         uptime_s=uptime_s,
         started_at=state["startedAt"] if state else 0.0,
-        inotify_error=report.inotify_error,
-        knows_containers=report.knows_containers,
-        key_bundles=pki.key_bundles(texts),
     )
 
 

@@ -22,6 +22,11 @@ from kubette.stdx.netlink import Netlink
 CONTROL_PLANE_MB = 500
 
 
+def _inside(trial: Callable[[], str]) -> Callable[[], str]:
+    """Make a trial run in namespaces of its own."""
+    return lambda: namespaces.try_inside(trial)
+
+
 def machines() -> str:
     return namespaces.probe() or namespaces.try_inside(_make_network)
 
@@ -38,8 +43,9 @@ def _make_network() -> str:
     return ""
 
 
+@_inside
 def several_users() -> str:
-    return namespaces.try_inside(lambda: "" if id_maps.is_mapped(id_maps.NOBODY) else "only one user ID is mapped")
+    return "" if id_maps.is_mapped(id_maps.NOBODY) else "only one user ID is mapped"
 
 
 def uptime() -> str:
@@ -100,16 +106,12 @@ def _mount_overlay(directory: Path) -> str:
     return ""
 
 
-def packet_filter() -> str:
-    return namespaces.try_inside(nftables.refusal)
+packet_filter = _inside(nftables.refusal)
 
 
+@_inside
 def device_filter() -> str:
     """Write the rules of every network fault, so that the trial needs just what they need."""
-    return namespaces.try_inside(_write_network_faults)
-
-
-def _write_network_faults() -> str:
     from kubette.tools.chaos import bridge_ports, names, packet_filter, placement, port_filter, sides, wire
 
     directions = sides.directions(sides.EVERYWHERE, sides.EVERYWHERE, one_way=True)
@@ -135,11 +137,8 @@ def _write_network_faults() -> str:
     return ""
 
 
+@_inside
 def tracing() -> str:
-    return namespaces.try_inside(_trace_child)
-
-
-def _trace_child() -> str:
     child = forking.start(signal.pause)
     try:
         ptrace.watch_programs(child)

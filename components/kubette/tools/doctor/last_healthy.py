@@ -27,6 +27,7 @@ from kubette.tools.doctor import changes
 from kubette.tools.doctor.changes import Files, Recorded
 from kubette.tools.doctor.probes import lists
 
+_FILE = "last-healthy.json"
 _TEXT_BYTES_MAX = 128 << 10
 _PATTERNS = (
     "etc/kubernetes/**/* etc/systemd/system/**/* usr/lib/systemd/system/**/* etc/default/* etc/containerd/**/* "
@@ -59,14 +60,14 @@ def remember(cluster_dir: layout.Layout, cluster: spec.Cluster, present: Files |
         present = present or look(cluster_dir, cluster, asyncio.run(_list(cluster_dir)))
         now = Record(SYSTEM_CLOCK.host_wall(), present)
         earlier = [record for record in read(cluster_dir) if record.files != now.files]
-        files.write_atomic(_path(cluster_dir), json.dumps([now, *earlier[:1]]), 0o600, durable=True)
+        files.write_atomic(cluster_dir.root / _FILE, json.dumps([now, *earlier[:1]]), 0o600, durable=True)
 
 
 def read(cluster_dir: layout.Layout) -> list[Record]:
     """Return the records, the newest first. A damaged file counts as none."""
     records = []
     try:
-        for time, machines in json.loads(_path(cluster_dir).read_bytes()):
+        for time, machines in json.loads((cluster_dir.root / _FILE).read_bytes()):
             for stored in machines.values():
                 stored.update({path: Recorded(*fields) for path, fields in stored.items()})
             records.append(Record(float(time), machines))
@@ -130,7 +131,3 @@ def _of_file(disk: Disk, path: str) -> Recorded | None:
     if "/bin/" in path or status.st_size > _TEXT_BYTES_MAX:  # Its size stands for a program.
         return Recorded(str(status.st_size), permissions, [])
     return changes.recorded(path, disk.text(path), permissions)
-
-
-def _path(cluster_dir: layout.Layout) -> Path:
-    return cluster_dir.root / "last-healthy.json"

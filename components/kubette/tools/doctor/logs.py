@@ -1,4 +1,4 @@
-"""Reads the recent errors and exits of all components from the machines' disks, so the API server may be down."""
+"""Reads logs from the machines' disks, which costs the cluster no request, and works while the API is down."""
 
 import contextlib
 import json
@@ -18,7 +18,7 @@ from kubette.stdx.mappings import get_in
 from kubette.stdx.printable import multiline
 from kubette.tools.doctor import errors, log_causes, pod_states, reading
 from kubette.tools.doctor.errors import Entry, Line
-from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Facts, Machine
+from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Facts, LogLine, Machine
 
 _RECENT_S = 600.0  # A container in a crash loop waits up to five minutes for its next start.
 _RECOVERED_S = 120.0  # One that has run for this long since is well again.
@@ -66,6 +66,24 @@ def read(cluster_dir: layout.Layout, facts: Facts, has_failure: bool, probed_age
     last_words = "\n".join(entry.text for entry in entries)
     entries += [error for error in repeated if error.text not in last_words]
     return sorted(entries, key=lambda entry: -entry.first_age_s)
+
+
+def of_pods(cluster_dir: layout.Layout, facts: Facts) -> dict[tuple[str, str, int], tuple[LogLine, ...]]:
+    """Return the logs of each container's last two runs, in the form of `Facts.logs`."""
+    found = {}
+    for pod in facts.all(resources.PODS):
+        machine = facts.machine_of(pod["spec"].get("nodeName", ""))
+        if machine is None:
+            continue
+        of_any_boot = Machine(machine.name)  # A Job may have failed before the last reboot.
+        name = f"{meta.namespace(pod)}_{meta.name(pod)}_{meta.uid(pod)}"
+        directory = cluster_dir.machine_root(machine.name) / "var/log/pods" / name
+        for status in reading.container_statuses(pod):
+            newest = status.get("restartCount", 0)
+            for run in (newest - 1, newest):
+                if lines := _of_run(directory / status["name"] / f"{run}.log", name, of_any_boot):
+                    found[meta.uid(pod), status["name"], run] = tuple(LogLine(x.text, x.age_s) for x in lines)
+    return found
 
 
 def _tail(path: Path, machine: Machine, size: int = _TAIL_BYTES) -> tuple[list[str], float]:
@@ -132,10 +150,10 @@ def _runs(root: Path, machine: Machine, container: Container) -> list[list[Line]
         return [[], []]
     source = container.name if container.namespace == "kube-system" else f"pod {container.namespace}/{container.pod}"
     size = _TAIL_BYTES if container.namespace == "kube-system" else _POD_TAIL_BYTES
-    return [of_run(path, source, machine, size) for path in (present.with_stem(str(container.attempt - 1)), present)]
+    return [_of_run(path, source, machine, size) for path in (present.with_stem(str(container.attempt - 1)), present)]
 
 
-def of_run(path: Path, source: str, machine: Machine, size: int = _POD_TAIL_BYTES) -> list[Line]:
+def _of_run(path: Path, source: str, machine: Machine, size: int = _POD_TAIL_BYTES) -> list[Line]:
     """Return the end of a container's log file."""
     texts, silent_s = _tail(path, machine, size)
     lines = [Line(source, machine.name, reading.moment(t.partition(" ")[0]), diagnosis.content(t)) for t in texts]

@@ -30,28 +30,20 @@ PATTERNS = (
 _NAMED_BY_FLAG = re.compile(r"--[\w-]*(?:file|certificate|authority|key|config)[= ](/\S+)")
 
 
-def read(root: Path) -> dict[str, File]:
+def read(root: Path, patterns: Iterable[str] = PATTERNS) -> dict[str, File]:
     """Read a machine's files, keyed by their absolute paths on it. Symlinks are resolved within the machine."""
-    return _read_matching(root, PATTERNS)
+    paths = (path for pattern in patterns for path in sorted(root.glob(pattern)))
+    return {f"/{path.relative_to(root)}": file for path in paths if (file := _read_file(root, path))}
 
 
 def read_own(root: Path = Path("/")) -> dict[str, File]:
     """Read the files of this machine, and also those that its components' flags name in any other directory."""
     # A package's unit says nothing about how the user has set the machine up.
-    found = _read_matching(root, (pattern for pattern in PATTERNS if not pattern.startswith("usr/")))
+    found = read(root, (pattern for pattern in PATTERNS if not pattern.startswith("usr/")))
     for command in manifests.commands(Disk(root), {}).values():
         for path in _NAMED_BY_FLAG.findall(" ".join(command)):
             if not path.endswith(".log") and (file := _read_file(root, root / path.lstrip("/"))):
                 found[path] = file
-    return found
-
-
-def _read_matching(root: Path, patterns: Iterable[str]) -> dict[str, File]:
-    found: dict[str, File] = {}
-    for pattern in patterns:
-        for path in sorted(root.glob(pattern)):
-            if file := _read_file(root, path):
-                found["/" + path.relative_to(root).as_posix()] = file
     return found
 
 

@@ -5,18 +5,19 @@ import json
 import os
 import re
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 from kubette.cluster import diagnosis
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
+from kubette.machines import spec
 from kubette.stdx import inotify
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import etcd_processes, machine_files, manifests
-from kubette.tools.doctor.facts import BALANCERS, CONTROL_PLANE, HOLLOW_NODES, Container, Etcd, File
+from kubette.tools.doctor.facts import BALANCERS, CONTROL_PLANE, HOLLOW_NODES, Container, Etcd, File, Machine
 from kubette.tools.doctor.probes import etcd, pod_networks
 
 UNITS = ("kubelet", "containerd", "kube-proxy", *CONTROL_PLANE, *BALANCERS)
@@ -32,43 +33,21 @@ _MARK = "=====kubette:"
 _LAST_WORDS = re.compile(r'\] "command failed"|\] "Error \w+ controllers"|"level":"(fatal|panic)"|--help\' for usage')
 
 
-@dataclass(frozen=True, slots=True)
-class Wanted:
-    """Says which kind of report is requested from a machine."""
-
-    style: str
-    is_control_plane: bool
-    has_etcd: bool = False
-    is_node: bool = True
-
-
-@dataclass(frozen=True, slots=True)
-class Report:
-    units: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    journals: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    containers: tuple[Container, ...] = ()
-    command_lines: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    programs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    etcd: Etcd | None = None
-    inotify_error: str = ""
-    files: Mapping[str, File] = field(default_factory=dict)
-    folders: Mapping[str, File] = field(default_factory=dict)
-    knows_containers: bool = False
-
-
 def of_this_boot(containers: tuple[Container, ...], booted: float) -> tuple[Container, ...]:
     """Leave out the containers that ended with an earlier boot. They look as if they had crashed."""
     return tuple(each for each in containers if each.state == "CONTAINER_RUNNING" or each.created >= booted)
 
 
-def tell(wanted: Wanted, programs: Programs) -> int:
+def tell(cluster: spec.Cluster, name: str, programs: Programs) -> int:
     """Print the machine's report. This runs on the machine itself."""
     _section("inotify")
     print(inotify.refusal() or "")
     _section("units")
-    units = UNITS if wanted.is_node else _UNITS_OF_COPY
+    units = UNITS if cluster.abilities.machines_are_nodes else _UNITS_OF_COPY
     programs.call(["systemctl", "show", *(f"{unit}.service" for unit in units), "-p", PROPERTIES])
-    for unit in filter(_is_installed, units):
+    for unit in units:
+        if not any(os.path.exists(f"{folder}/{unit}.service") for folder in manifests.UNIT_FOLDERS):
+            continue
         _section(f"journal {unit}")
         # What an earlier boot has logged says nothing about this one.
         programs.call(["journalctl", "-b", "-u", unit, f"-n{JOURNAL_LINES}", "--no-pager", "-o", "cat"], silent=True)
@@ -84,12 +63,12 @@ def tell(wanted: Wanted, programs: Programs) -> int:
         for log in sorted(folder.glob("*.log"), key=lambda path: (len(path.name), path.name))[-2:]:
             print(*log.read_text(errors="replace").splitlines()[-LOG_LINES:], sep="\n")
     _section("warnings")  # Warnings from etcd's client must not be taken for the last container's log.
-    if answer := etcd.ask(wanted.style, wanted.has_etcd):
+    if answer := etcd.ask(cluster.style, any(member.name == name for member in cluster.etcd_members)):
         _section("etcd")
         print(json.dumps(asdict(answer)))
     # The files come last, because output beyond a limit is cut off.
-    for name, files in (("folders", machine_files.read_folders(Path("/"))), ("files", machine_files.read_own())):
-        _section(name)
+    for title, files in (("folders", machine_files.read_folders(Path("/"))), ("files", machine_files.read_own())):
+        _section(title)
         print(json.dumps({path: asdict(file) for path, file in files.items()}))
     return 0
 
@@ -98,13 +77,10 @@ def _section(name: str) -> None:
     print(f"{_MARK}{name}", flush=True)  # Programs may bypass the buffer of sys.stdout.
 
 
-def _is_installed(unit: str) -> bool:
-    return any(os.path.exists(f"{folder}/{unit}.service") for folder in manifests.UNIT_FOLDERS)
-
-
-def start_all(pids: Mapping[str, int], wanted: Mapping[str, Wanted]) -> dict[str, on_machines.Started]:
-    programs = Programs()
-    return {name: on_machines.start(pid, functools.partial(tell, wanted[name], programs)) for name, pid in pids.items()}
+def start_all(cluster: spec.Cluster, pids: Mapping[str, int]) -> dict[str, on_machines.Started]:
+    return {
+        name: on_machines.start(pid, functools.partial(tell, cluster, name, Programs())) for name, pid in pids.items()
+    }
 
 
 def outputs(started: Mapping[str, on_machines.Started], timeout_s: float) -> dict[str, str]:
@@ -124,11 +100,7 @@ def obstacles(pids: Mapping[str, int], address: str) -> dict[str, str]:
     return {name: text for name, text in told.items() if text}
 
 
-def finish_all(started: Mapping[str, on_machines.Started], timeout_s: float) -> dict[str, Report]:
-    return {name: read(output) for name, output in outputs(started, timeout_s).items()}
-
-
-def read(output: str) -> Report:
+def read(machine: str, output: str) -> Machine:
     """Parse the sections that `tell` has printed."""
     sections: dict[str, list[str]] = {}
     current: list[str] = []
@@ -141,21 +113,21 @@ def read(output: str) -> Report:
     for block in "\n".join(sections.get("units", [])).split("\n\n"):
         units.append(dict(pair.partition("=")[::2] for pair in block.splitlines()))
     journals = [name for name in sections if name.startswith("journal ")]
-    return Report(
+    files = {}
+    for kind in ("files", "folders"):
+        files[kind] = {path: File(**fields) for path, fields in (_json(sections.get(kind, [])[:1]) or {}).items()}
+    return Machine(
+        machine,
         units={unit["Id"].removesuffix(".service"): unit for unit in units if unit.get("Id")},
         journals={name.removeprefix("journal "): tuple(sections[name]) for name in journals},
         containers=_containers(sections),
-        command_lines={"kubelet": tuple(sections["kubelet"])} if any(sections.get("kubelet", ())) else {},
+        commands={"kubelet": tuple(sections["kubelet"])} if any(sections.get("kubelet", ())) else {},
         etcd=_etcd(sections.get("etcd", [])),
         inotify_error="".join(sections.get("inotify", ())),
-        files=_files(sections.get("files", [])),
-        folders=_files(sections.get("folders", [])),
+        files=files["files"],
+        folders=files["folders"],
         knows_containers=_json(sections.get("containers", [])) is not None,
     )
-
-
-def _files(lines: list[str]) -> dict[str, File]:
-    return {path: File(**fields) for path, fields in (_json(lines[:1]) or {}).items()}
 
 
 def _json(lines: list[str]) -> Any:
@@ -187,9 +159,6 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
 
 
 def _etcd(lines: list[str]) -> Etcd | None:
-    fields = _json(lines[:1])
-    if not isinstance(fields, dict):
-        return None
-    for name in ("members", "statuses", "alarms"):
-        fields[name] = tuple(fields[name])
-    return Etcd(**fields)
+    fields = _json(lines[:1]) or {}
+    lists = {name: tuple(value) for name, value in fields.items() if isinstance(value, list)}
+    return Etcd(**fields | lists) if fields else None

@@ -3,27 +3,22 @@
 import dataclasses
 from collections.abc import Mapping
 from functools import cache
-from typing import TYPE_CHECKING, cast
+from typing import Any, cast
 
 from kubette.apimachinery import k8s
 from kubette.machines.disk.outside_view import Disk
 from kubette.program_options.definitions.static_pods import MANIFESTS, StaticPod
 from kubette.tools.doctor.facts import CONTROL_PLANE, Manifest
 
-if TYPE_CHECKING:
-    from kubette.apimachinery import schema
-
 UNIT_FOLDERS = ("/etc/systemd/system", "/usr/lib/systemd/system")
 COMPONENTS = (*CONTROL_PLANE, "kubelet", "kube-proxy")
 
 
 @cache
-def _pod_schema() -> "schema.Schema":
+def _pod_schema() -> Any:
     from kubette.apimachinery import schema
 
-    found = schema.Schemas.load().for_gvk("", "v1", "Pod")
-    assert found is not None
-    return found
+    return schema.Schemas.load().for_gvk("", "v1", "Pod")
 
 
 def read(path: str, text: str) -> Manifest:

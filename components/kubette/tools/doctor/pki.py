@@ -1,7 +1,6 @@
 """Reads certificates and keys from PEM files and kubeconfigs, and finds each certificate's signer and key."""
 
 import base64
-import binascii
 import hashlib
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -18,37 +17,28 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Certificate
 
 _KUBECONFIG_ENDS = (".conf", ".kubeconfig", "/kubeconfig", "/.kube/config")
-_UNREADABLE = (ValueError, TypeError, UnsupportedAlgorithm, binascii.Error)
+_UNREADABLE = (ValueError, TypeError, UnsupportedAlgorithm)
 
 
 def is_kubeconfig(path: str) -> bool:
     return path.endswith(_KUBECONFIG_ENDS) and "/systemd/" not in path
 
 
-def read(texts: Mapping[str, str]) -> tuple[tuple[Certificate, ...], dict[str, str]]:
-    """Return the certificates and the keys (path → fingerprint of the public key) of one machine."""
+def read(texts: Mapping[str, str]) -> tuple[tuple[Certificate, ...], dict[str, tuple[str, ...]]]:
+    """Return the certificates and the keys of one machine, as `Machine` has them."""
     pems: dict[str, str] = {}
-    keys: dict[str, str] = {}
+    keys: dict[str, tuple[str, ...]] = {}
     for path, text in texts.items():
         if is_kubeconfig(path):
             pems.update(_of_kubeconfig(path, text, keys))
             continue
         pems[path] = text
-        if "PRIVATE KEY-----" in text or "-----BEGIN PUBLIC KEY-----" in text:
-            keys[path] = next(iter(_keys_in(text)), "")
+        if found := _keys_in(text):
+            keys[path] = found
     loaded = {path: certificates.readable_in(text.encode(errors="replace")) for path, text in sorted(pems.items())}
     bundles = {path: bundle for path, bundle in loaded.items() if bundle}
-    authorities: list[tuple[str, Parsed]] = []
-    for path, bundle in bundles.items():
-        if bundle[0].is_ca and "(" not in path:
-            authorities += [(path, each) for each in bundle]
+    authorities = [each for path, bundle in bundles.items() if bundle[0].is_ca and "(" not in path for each in bundle]
     return tuple(_certificate(path, bundle, authorities) for path, bundle in bundles.items()), keys
-
-
-def key_bundles(texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
-    """Return the fingerprints in each file that has several keys. Such files serve to rotate a key."""
-    found = {path: _keys_in(text) for path, text in texts.items()}
-    return {path: keys for path, keys in found.items() if len(keys) > 1}
 
 
 def certificate_keys(text: str) -> tuple[str, ...]:
@@ -56,7 +46,7 @@ def certificate_keys(text: str) -> tuple[str, ...]:
     return tuple(_fingerprint(each.key_info) for each in certificates.readable_in(text.encode(errors="replace")))
 
 
-def _of_kubeconfig(path: str, text: str, keys: dict[str, str]) -> dict[str, str]:
+def _of_kubeconfig(path: str, text: str, keys: dict[str, tuple[str, ...]]) -> dict[str, str]:
     found = {}
     try:
         document: Any = go_yaml.load(text)
@@ -68,7 +58,7 @@ def _of_kubeconfig(path: str, text: str, keys: dict[str, str]) -> dict[str, str]
             if data := user.get("client-certificate-data"):
                 found[f"{path} (client certificate)"] = base64.b64decode(data).decode()
             if data := user.get("client-key-data"):
-                keys[f"{path} (client key)"] = next(iter(_keys_in(base64.b64decode(data).decode())), "")
+                keys[f"{path} (client key)"] = _keys_in(base64.b64decode(data).decode())
     except (*_UNREADABLE, AttributeError, go_yaml.YamlError):
         pass
     return found
@@ -92,18 +82,15 @@ def _keys_in(text: str) -> tuple[str, ...]:
     return tuple(found)
 
 
-def _certificate(path: str, bundle: Sequence[Parsed], authorities: Sequence[tuple[str, Parsed]]) -> Certificate:
+def _certificate(path: str, bundle: Sequence[Parsed], authorities: Sequence[Parsed]) -> Certificate:
     """Describe a file by its first certificate. A bundle of CAs is valid for as long as any of them is."""
     first = bundle[0]
     dated = bundle if first.is_ca else [first]
-    signer, signer_key = _signer(bundle, authorities)
     return replace(
         _alone(path, first),
         not_before=min(each.not_before for each in dated),
         not_after=max(each.not_after for each in dated),
-        signer=signer,
-        bundled=tuple(_fingerprint(each.key_info) for each in bundle[1:]),
-        signer_key=signer_key,
+        signer_key=_signer_key(bundle, authorities),
         members=tuple(_alone(path, each) for each in bundle) if bundle[1:] else (),
     )
 
@@ -112,7 +99,8 @@ def _alone(path: str, certificate: Parsed) -> Certificate:
     alternatives = certificate.extensions.alternatives
     return Certificate(
         path,
-        *_subject_and_issuer(certificate),
+        f"CN={certificate.subject.common_name}",
+        f"CN={certificate.issuer.common_name}",
         certificate.not_before,
         certificate.not_after,
         (*alternatives.dns, *map(names.address_text, alternatives.addresses)),
@@ -121,20 +109,11 @@ def _alone(path: str, certificate: Parsed) -> Certificate:
     )
 
 
-def _subject_and_issuer(certificate: Parsed) -> tuple[str, str]:
-    try:
-        whole = certificate.for_library()
-        return whole.subject.rfc4514_string(), whole.issuer.rfc4514_string()
-    except ValueError:  # Go reads some certificates that the library does not.
-        return f"CN={certificate.subject.common_name}", f"CN={certificate.issuer.common_name}"
-
-
-def _signer(bundle: Sequence[Parsed], authorities: Sequence[tuple[str, Parsed]]) -> tuple[str, str]:
-    """Return the file and the key of the CA above a file's first certificate, which may be behind intermediates."""
+def _signer_key(bundle: Sequence[Parsed], authorities: Sequence[Parsed]) -> str:
+    """Return the key of the CA above a file's first certificate, which may be behind intermediates."""
     chain = [bundle[0]]
     for child in chain:
-        for path, authority in authorities:
-            if chains.has_signed(authority, child):
-                return path, _fingerprint(authority.key_info)
+        if authority := next((each for each in authorities if chains.has_signed(each, child)), None):
+            return _fingerprint(authority.key_info)
         chain += [each for each in bundle if each not in chain and chains.has_signed(each, child)]
-    return "", ""
+    return ""

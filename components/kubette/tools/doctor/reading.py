@@ -4,8 +4,7 @@ import base64
 import difflib
 import math
 import re
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
 from kubette.api import pod_containers
@@ -14,7 +13,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx import go_time, go_yaml
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.facts import Facts, Machine
 
 _Item = TypeVar("_Item")
 _Key = TypeVar("_Key")
@@ -22,12 +21,7 @@ _ERR = re.compile(r'\berr="((?:[^"\\]|\\.)*)"')
 _OF_ZAP = re.compile(r'"(?:msg|error|environment-variable)":"((?:[^"\\]|\\.)*)"')
 _FAILURE = re.compile(
     r"\A([EF]\d{4} |(?i:error|fatal|panic)\b|containerd: |\S+\.service: Failed (at step|to load environment))"
-    r'|"level":"(error|panic|fatal)"|"msg":"failed to verify flags"'
-)
-# Rules judge these by the present state, which an event outlasts.
-JUDGED_REASONS = (
-    *("BackOff", "Failed", "FailedCreate", "FailedCreatePodSandBox", "FailedMount", "FailedScheduling"),
-    *("NetworkNotReady", "NodeNotReady", "ProvisioningFailed", "Unhealthy"),
+    r'|"level":"(error|panic|fatal)"|"msg":"failed to verify flags"|\[ALERT\].*(cannot|parsing)|\[emerg\]'
 )
 _RECENT_S = 30
 _KLOG = re.compile(r'^[IWEF]\d{4} \S+ +\d+ \S+\] "?')
@@ -43,12 +37,6 @@ def grouped(items: Iterable[_Item], key: Callable[[_Item], _Key]) -> dict[_Key, 
 def container_statuses(pod: k8s.Pod) -> list[k8s.ContainerStatus]:
     status = pod.get("status") or {}
     return [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
-
-
-def in_namespace(obj: k8s.KubeObject | Object) -> str:
-    """Return ` -n NAMESPACE` for the name of an object, or nothing for `default`. It is not quoted."""
-    namespace = get_in(obj, "metadata", "namespace", default="")
-    return f" -n {namespace}" if namespace not in ("", "default") else ""
 
 
 def condition(obj: k8s.KubeObject | Object, kind: str) -> k8s.AnyCondition:
@@ -68,19 +56,14 @@ def age_s(obj: k8s.KubeObject | Object, now: float) -> float:
     return now - moment(get_in(obj, "metadata", "creationTimestamp"))
 
 
-@dataclass(frozen=True, slots=True)
-class BootstrapToken:
-    id: str
-    expires: float  # infinite if it never expires
-
-
-def bootstrap_tokens(secrets: Iterable[k8s.Secret]) -> list[BootstrapToken]:
-    found = []
-    for data in (each.get("data") or {} for each in secrets if each.get("type") == "bootstrap.kubernetes.io/token"):
-        identity = base64.b64decode(data.get("token-id") or "").decode(errors="replace")
-        expiration = base64.b64decode(data.get("expiration") or "").decode(errors="replace")
-        found.append(BootstrapToken(identity, moment(expiration) if expiration else math.inf))
-    return found
+def valid_tokens(facts: Facts) -> Iterator[str]:
+    """Yield the IDs of the bootstrap tokens that have not expired."""
+    for secret in facts.all(resources.SECRETS):
+        data = secret.get("data") or {}
+        if secret.get("type") == "bootstrap.kubernetes.io/token":
+            expiration = base64.b64decode(data.get("expiration") or "").decode(errors="replace")
+            if not expiration or moment(expiration) > facts.now:
+                yield base64.b64decode(data.get("token-id") or "").decode(errors="replace")
 
 
 def near(wrong: str, known: Iterable[str]) -> str:
@@ -89,33 +72,22 @@ def near(wrong: str, known: Iterable[str]) -> str:
     return f'; did you mean "{close[0]}"?' if close else ""
 
 
-def matches(labels: dict[str, str] | None, selector: dict[str, str]) -> bool:
-    """Return whether the labels match a Service's selector."""
-    return all((labels or {}).get(key) == value for key, value in selector.items())
-
-
 def pods_of(facts: Facts, service: k8s.Service) -> list[k8s.Pod]:
     """Return the pods that a Service's selector matches."""
     selector = get_in(service, "spec", "selector") or {}
     inside = (pod for pod in facts.all(resources.PODS) if meta.namespace(pod) == meta.namespace(service))
-    return [pod for pod in inside if selector and matches(meta.labels(pod), selector)]
+    return [pod for pod in inside if selector and selector.items() <= meta.labels(pod).items()]
 
 
 def system_pods(facts: Facts, app: str) -> list[k8s.Pod]:
     pods = (pod for pod in facts.all(resources.PODS) if meta.namespace(pod) == "kube-system")
-    return [pod for pod in pods if meta.labels(pod).get("k8s-app") == app and not meta.is_being_deleted(pod)]
+    named = (pod for pod in pods if app in (meta.labels(pod).get("k8s-app"), meta.labels(pod).get("component")))
+    return [pod for pod in named if not meta.is_being_deleted(pod)]
 
 
 def declared_ports(pods: Iterable[k8s.Pod]) -> list[k8s.ContainerPort]:
     containers = [container for pod in pods for container in pod_containers.without_ephemeral(pod["spec"])]
     return [port for container in containers for port in container.get("ports") or ()]
-
-
-def undeclared_ports(facts: Facts, service: k8s.Service) -> list[k8s.ServicePort]:
-    """Return the ports that lead to a number which the pods do not declare, although they declare others."""
-    numbers = {port.get("containerPort") for port in declared_ports(pods_of(facts, service))}
-    numbered = [port for port in service["spec"].get("ports") or () if isinstance(port.get("targetPort"), int)]
-    return [port for port in numbered if numbers and port["targetPort"] not in numbers]
 
 
 def event_time(event: k8s.Event) -> float:
@@ -151,16 +123,15 @@ def awaits_cni(facts: Facts) -> bool:
     return not facts.wants_cni and not is_installed
 
 
-def is_recent(line: str, now: float) -> bool:
-    """Return whether a klog line has a time of day in the last half minute."""
+def recent(facts: Facts, lines: Iterable[str]) -> list[str]:
+    """Return the klog lines of the last half minute. They name no time zone, and a container may have UTC."""
+    return [line for line in lines if _is_at(line, facts.now) or _is_at(line, facts.now + facts.utc_offset_s)]
+
+
+def _is_at(line: str, now: float) -> bool:
     stamp = re.match(r"[IWEF]\d{4} (\d\d):(\d\d):(\d\d)", line)
     logged_s = int(stamp[1]) * 3600 + int(stamp[2]) * 60 + int(stamp[3]) if stamp else math.nan
     return (now + _RECENT_S - logged_s) % 86400 < 2 * _RECENT_S
-
-
-def recent(facts: Facts, lines: Iterable[str]) -> list[str]:
-    """Return the klog lines of the last half minute. They name no time zone, and a container may have UTC."""
-    return [line for line in lines if is_recent(line, facts.now) or is_recent(line, facts.now + facts.utc_offset_s)]
 
 
 def last_run(journal: Sequence[str]) -> Sequence[str]:
@@ -187,6 +158,10 @@ def last_error(lines: Iterable[str]) -> str:
     if quoted and told[0] in "EF":
         return quoted[1].replace('\\"', '"')
     return _KLOG.sub("", told).removeprefix("Error: ").strip()
+
+
+def last_unit_error(machine: Machine, unit: str) -> str:
+    return last_error(last_run(machine.journals.get(unit, ())))
 
 
 def kubeconfig_server(text: str) -> str:

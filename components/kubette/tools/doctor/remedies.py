@@ -3,24 +3,24 @@
 A condition may use a remedy only if scripts/judging/breakages.yaml has a breakage for that pair. A test applies each
 breakage, types the remedy as it is printed, and sees the symptom go. All other advice only says where to look.
 
-A remedy takes its values from the cluster's own configuration, and saves each file that it replaces. It returns None
-if the cluster lacks something that its commands need.
+A remedy takes its values from the cluster's own configuration. It replaces only what a `Proof` names, and saves that
+first. It returns None if the cluster lacks something that its commands need.
 """
 
 import posixpath
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
 from kubette.client import resources
 from kubette.stdx import go_booleans, ip_family
 from kubette.stdx.shell_quoting import command, join, quote
-from kubette.tools.doctor import settings
-from kubette.tools.doctor.facts import CONTROL_PLANE, Certificate, Facts, Machine
-from kubette.tools.doctor.finding import HOST, Command, Remedy
-from kubette.tools.doctor.settings import ADMIN_KUBECONFIG, KUBELET_KUBECONFIG, ROOT_KUBECONFIG
+from kubette.tools.doctor import parts, settings
+from kubette.tools.doctor.evidence import Proof
+from kubette.tools.doctor.facts import Facts, Machine
+from kubette.tools.doctor.finding import COMPUTER, Remedy
+from kubette.tools.doctor.settings import ADMIN_KUBECONFIG, KUBELET_CLIENT, KUBELET_KUBECONFIG, ROOT_KUBECONFIG
 
 _PKI = "/etc/kubernetes/pki"
-_KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-"
 # The directory is new each time, so a remedy that is typed twice does not overwrite what it has saved.
 _MAKE_ASIDE = "aside=$(mktemp -d /root/aside-XXXX)"
 _KUBECONFIGS = re.compile(r"/etc/kubernetes/(admin|super-admin|scheduler|controller-manager)\.conf")
@@ -32,19 +32,28 @@ _LEAVES = {
 }
 
 
-def _on(machine: str, name: str, *lines: str, caution: str = "") -> Remedy:
-    return Remedy(name, tuple(Command(machine, line) for line in lines), caution)
+def _on(machine: str, name: str, *lines: str, caution: str = "", restarts: Sequence[str] = ()) -> Remedy:
+    return Remedy(name, machine, lines, caution, parts.spoilt_by(*restarts))
+
+
+def _rewriting(machine: Machine, name: str, proofs: Sequence[Proof], *lines: str, caution: str = "") -> Remedy:
+    """Save files, change them with these lines, and restart the components that read them."""
+    paths = {proof.thing.partition(" (")[0] for proof in proofs}
+    readers = machine.readers(*paths)
+    keys = {path.replace(".crt", ".key") for path in paths} & machine.keys.keys()  # kubeadm replaces those too.
+    steps = [_MAKE_ASIDE, f"cp -a {join(sorted(paths | keys))} $aside", *lines, *_restart(machine, readers)]
+    return _on(machine.name, name, *steps, caution=caution, restarts=readers)
 
 
 def _kubette(facts: Facts, name: str, verb: str, *operands: str) -> Remedy:
     flags = ["--name", facts.name] if facts.name else []
-    return _on(HOST, name, command(f"kubette {verb}", *operands, flags=flags))
+    return _on(COMPUTER, name, command(f"kubette {verb}", *operands, flags=flags))
 
 
 def _kubectl(facts: Facts, name: str, verb: str, operand: str, *flags: str, caution: str = "") -> Remedy | None:
     """Run kubectl on a control plane. On the host, its current context may be another cluster."""
     if facts.copy:  # On the host, a line for the machine could reach the original.
-        return _on(HOST, name, command(f"{facts.copy.kubectl} {verb}", operand, flags=flags), caution=caution)
+        return _on(COMPUTER, name, command(f"{facts.copy.kubectl} {verb}", operand, flags=flags), caution=caution)
     for machine in facts.control_planes:
         working = settings.working_kubeconfigs(facts, machine)
         for path in (ADMIN_KUBECONFIG, "/var/lib/kubernetes/admin.kubeconfig"):
@@ -68,7 +77,7 @@ def _can_sign(facts: Facts, machine: Machine, authority: str = "ca") -> bool:
     if ca is None or serving is None or machine.state != "running":
         return False
     is_in_use = authority != "ca" or serving.signer_key == ca.key
-    has_key = machine.keys.get(f"{_PKI}/{authority}.key") == ca.key
+    has_key = machine.key(f"{_PKI}/{authority}.key") == ca.key
     return is_in_use and has_key and ca.not_before <= facts.now < ca.not_after
 
 
@@ -80,12 +89,6 @@ def _restart(machine: Machine, components: Sequence[str]) -> list[str]:
         running = command("crictl ps -q --namespace kube-system", flags=["--name", f"^({names})$"])
         lines.append(f"{running} | xargs -r crictl stop --timeout 10")
     return lines
-
-
-def _readers(machine: Machine, kubeconfig: str) -> list[str]:
-    if kubeconfig == KUBELET_KUBECONFIG:
-        return ["kubelet"]
-    return [name for name in machine.commands if machine.flags(name).get("kubeconfig") == kubeconfig]
 
 
 def start_cluster(facts: Facts) -> Remedy:
@@ -111,7 +114,7 @@ def start_unit(machine: Machine, unit: str) -> Remedy:
 def reload_unit(machine: Machine, unit: str) -> Remedy:
     caution = f"this puts the edit into effect, so read it first: {command('systemctl cat', unit)}"
     lines = ("systemctl daemon-reload", command("systemctl restart", unit))
-    return _on(machine.name, "reload-unit", *lines, caution=caution)
+    return _on(machine.name, "reload-unit", *lines, caution=caution, restarts=[unit])
 
 
 def enable_unit(machine: Machine, unit: str) -> Remedy:
@@ -122,25 +125,23 @@ def unmask_unit(machine: Machine, unit: str) -> Remedy:
     return _on(machine.name, "unmask-unit", command("systemctl unmask", unit), command("systemctl enable --now", unit))
 
 
-def turn_swap_off(machine: Machine) -> Remedy:
-    comment_out = r"sed -i -E 's/^[^#]*\sswap\s/#&/' /etc/fstab"
-    lines = ("swapoff -a", _MAKE_ASIDE, "cp -a /etc/fstab $aside", comment_out, "systemctl restart kubelet")
+def turn_swap_off(machine: Machine, proof: Proof) -> Remedy:
+    comment_out = rf"sed -i -E 's/^[^#]*\sswap\s/#&/' {proof.thing}"
     caution = "to keep the swap, set failSwapOn: false in the kubelet's configuration instead"
-    return _on(machine.name, "turn-swap-off", *lines, caution=caution)
+    lines = ("swapoff -a", comment_out, "systemctl restart kubelet")
+    return _rewriting(machine, "turn-swap-off", [proof], *lines, caution=caution)
 
 
 def restart_components(machine: Machine, components: Sequence[str]) -> Remedy | None:
     if any(map(machine.manifest, components)) and not machine.runs("kubelet"):
         return None
     lines = _restart(machine, components)
-    return _on(machine.name, "restart-components", *lines) if lines else None
+    return _on(machine.name, "restart-components", *lines, restarts=components) if lines else None
 
 
 def restart_api_clients(facts: Facts) -> Remedy | None:
     """Restart every component that watches the API, on all machines."""
-    first = next((machine for machine in facts.powered if machine.is_control_plane), None)
-    if first is None:
-        return None
+    first = next(machine for machine in facts.powered if machine.is_control_plane)  # One has reported them.
     lines: list[str] = []
     for machine in facts.powered:
         own = _restart(machine, [name for name in _API_CLIENTS if machine.runs(name)])
@@ -151,7 +152,7 @@ def restart_api_clients(facts: Facts) -> Remedy | None:
 
 def register_node(machine: Machine) -> Remedy:
     caution = "leave this out if you are retiring the machine; the new Node lacks labels and taints that you added"
-    return _on(machine.name, "register-node", "systemctl restart kubelet", caution=caution)
+    return _on(machine.name, "register-node", "systemctl restart kubelet", caution=caution, restarts=["kubelet"])
 
 
 def join_worker(facts: Facts, machine: Machine) -> Remedy | None:
@@ -164,9 +165,8 @@ def join_worker(facts: Facts, machine: Machine) -> Remedy | None:
 
 
 def make_private(machine: Machine, path: str) -> Remedy | None:
-    if settings.has_other_users(machine):
-        return None
-    return _on(machine.name, "make-private", command("chmod go-rwx", path))
+    is_safe = not settings.has_other_users(machine)
+    return _on(machine.name, "make-private", command("chmod go-rwx", path)) if is_safe else None
 
 
 def give_data_to_etcd(machine: Machine, user: str, path: str) -> Remedy:
@@ -174,9 +174,10 @@ def give_data_to_etcd(machine: Machine, user: str, path: str) -> Remedy:
     return _on(machine.name, "give-data-to-etcd", *lines)
 
 
-def move_manifests_aside(machine: Machine, paths: Iterable[str]) -> Remedy:
+def move_manifests_aside(machine: Machine, proofs: Sequence[Proof]) -> Remedy:
     caution = "the manifest that stays then takes effect, so compare the files first"
-    return _on(machine.name, "move-manifests-aside", _MAKE_ASIDE, f"mv {join(paths)} $aside", caution=caution)
+    move = f"mv {join(proof.thing for proof in proofs)} $aside"
+    return _on(machine.name, "move-manifests-aside", _MAKE_ASIDE, move, caution=caution)
 
 
 def _stored(config_map: str, template: str) -> str:
@@ -193,27 +194,28 @@ def _phase(words: str, *more_documents: str) -> list[str]:
     ]
 
 
-def write_manifest(facts: Facts, machine: Machine, component: str) -> Remedy | None:
+def write_manifest(facts: Facts, machine: Machine, proof: Proof) -> Remedy | None:
+    component = posixpath.basename(proof.thing).removesuffix(".yaml")
     # The other manifests depend on the node's address and on etcd's members, which the stored configuration lacks.
     if component not in ("kube-scheduler", "kube-controller-manager") or machine not in _with_kubeadm(facts):
         return None
-    caution = "if you still have the file, move it back instead, because the new one lacks your edits and patches"
+    caution = "if you still have the file, put it back instead, because the new one lacks your edits and patches"
     lines = _phase(f"control-plane {component.removeprefix('kube-')}")
     return _on(machine.name, "write-manifest", *lines, caution=caution)
 
 
 def install_dns(facts: Facts) -> Remedy | None:
-    if settings.field(settings.dns_service(facts), "metadata", "name") not in (None, "kube-dns"):
-        return None  # Another installer owns the cluster's DNS.
+    is_of_kubeadm = settings.field(settings.dns_service(facts), "metadata", "name") in (None, "kube-dns")
+    if not is_of_kubeadm or facts.find(resources.DEPLOYMENTS, "kube-system/coredns"):
+        return None  # The phase would overwrite what is there.
     machines = _with_kubeadm(facts)
     return _on(machines[0].name, "install-dns", *_phase("addon coredns")) if machines else None
 
 
 def install_proxy(facts: Facts) -> Remedy | None:
-    if not settings.field(facts.find(resources.CONFIGMAPS, "kube-system/kube-proxy"), "data", "config.conf"):
-        return None
+    has_settings = settings.field(facts.find(resources.CONFIGMAPS, "kube-system/kube-proxy"), "data", "config.conf")
     has_endpoint = settings.of_kubeadm(facts).get("controlPlaneEndpoint")
-    for machine in _with_kubeadm(facts):
+    for machine in _with_kubeadm(facts) if has_settings else ():
         # Without an endpoint, kubeadm points kube-proxy at the machine's default address and port.
         if has_endpoint or facts.endpoint == ip_family.host_port(machine.address, 6443):
             own = _stored("kube-proxy", r'{"\n---\n"}{.data.config\.conf}')
@@ -221,54 +223,63 @@ def install_proxy(facts: Facts) -> Remedy | None:
     return None
 
 
-def renew_certificates(facts: Facts, machine: Machine, path: str) -> Remedy | None:
+def _is_renewable(facts: Facts, machine: Machine, path: str) -> bool:
     authority = next((name for name, leaves in _LEAVES.items() if leaves.fullmatch(path)), None)
     # Without a kubelet, nothing would start the stopped containers again.
-    if authority is None or not _can_sign(facts, machine, authority) or not machine.runs("kubelet"):
+    return authority is not None and _can_sign(facts, machine, authority) and machine.runs("kubelet")
+
+
+def renew_certificates(facts: Facts, machine: Machine, proofs: Sequence[Proof]) -> Remedy | None:
+    paths = {proof.thing for proof in proofs}
+    if not paths or not all(_is_renewable(facts, machine, path) for path in paths):
         return None
-    lines = [_MAKE_ASIDE, "cp -a /etc/kubernetes $aside", "kubeadm certs renew all", *_restart(machine, CONTROL_PLANE)]
-    caution = "this renews all of kubeadm's certificates on the machine and restarts its control plane, so type it once"
-    return _on(machine.name, "renew-certificates", *lines, caution=caution)
+    names = sorted(re.sub(r"^/etc/kubernetes/(pki/)?|\.crt$| \(.*", "", path).replace("/", "-") for path in paths)
+    if all(each.path in paths for each in machine.certificates if _is_renewable(facts, machine, each.path)):
+        names = ["all"]
+    lines = [command("kubeadm certs renew", name) for name in names]
+    return _rewriting(machine, "renew-certificates", proofs, *lines)
 
 
-def renew_kubeconfig(facts: Facts, machine: Machine, path: str) -> Remedy | None:
-    has_client = machine.certificate(f"{path} (client certificate)")
-    if not (_KUBECONFIGS.fullmatch(path) and has_client and _can_sign(facts, machine) and machine.runs("kubelet")):
+def renew_kubeconfig(facts: Facts, machine: Machine, proof: Proof) -> Remedy | None:
+    client = f"{proof.thing} (client certificate)"
+    if not (machine.certificate(client) and _is_renewable(facts, machine, client)):
         return None
-    lines = [_MAKE_ASIDE, f"cp -a {quote(path)} $aside", command("kubeadm certs renew", posixpath.basename(path))]
-    return _on(machine.name, "renew-kubeconfig", *lines, *_restart(machine, _readers(machine, path)))
+    renew = command("kubeadm certs renew", posixpath.basename(proof.thing))
+    return _rewriting(machine, "renew-kubeconfig", [proof], renew)
 
 
-def copy_admin_kubeconfig(facts: Facts, machine: Machine) -> Remedy | None:
+def copy_admin_kubeconfig(facts: Facts, machine: Machine, proof: Proof) -> Remedy | None:
     old = machine.certificate(f"{ROOT_KUBECONFIG} (client certificate)")
     new = machine.certificate(f"{ADMIN_KUBECONFIG} (client certificate)")
     users = settings.in_file(machine, ROOT_KUBECONFIG).get("users")
     is_same_login = old and new and old.subject == new.subject and isinstance(users, list) and len(users) == 1
-    if not is_same_login or ADMIN_KUBECONFIG not in settings.working_kubeconfigs(facts, machine):
+    has_source = ADMIN_KUBECONFIG in settings.working_kubeconfigs(facts, machine)
+    if not (proof.thing.startswith(ROOT_KUBECONFIG) and is_same_login and has_source):
         return None
-    lines = (_MAKE_ASIDE, f"mv {ROOT_KUBECONFIG} $aside", f"cp {ADMIN_KUBECONFIG} {ROOT_KUBECONFIG}")
-    return _on(machine.name, "copy-admin-kubeconfig", *lines)
+    copy = f"cp --remove-destination {ADMIN_KUBECONFIG} {ROOT_KUBECONFIG}"
+    return _rewriting(machine, "copy-admin-kubeconfig", [proof], copy)
 
 
-def set_server(facts: Facts, machine: Machine, path: str) -> Remedy | None:
-    clusters = settings.in_file(machine, path).get("clusters")
+def set_server(facts: Facts, machine: Machine, proof: Proof) -> Remedy | None:
+    clusters = settings.in_file(machine, proof.thing).get("clusters")
     url = f"https://{facts.endpoint}"
     working = {settings.server(m, each) for m in facts.powered for each in settings.working_kubeconfigs(facts, m)}
     # The user's own kubeconfig may be meant for another cluster.
-    if path == ROOT_KUBECONFIG or url not in working or not isinstance(clusters, list) or len(clusters) != 1:
+    if proof.thing == ROOT_KUBECONFIG or url not in working or not isinstance(clusters, list) or len(clusters) != 1:
         return None
     name = str(settings.field(clusters[0], "name"))
-    change = command("kubectl config set-cluster", name, flags=[f"--server={url}", f"--kubeconfig={path}"])
-    lines = [_MAKE_ASIDE, f"cp -a {quote(path)} $aside", change, *_restart(machine, _readers(machine, path))]
-    return _on(machine.name, "set-server", *lines)
+    change = command("kubectl config set-cluster", name, flags=[f"--server={url}", f"--kubeconfig={proof.thing}"])
+    return _rewriting(machine, "set-server", [proof], change)
 
 
-def add_serving_names(facts: Facts, machine: Machine, old: Certificate, missing: Sequence[str]) -> Remedy | None:
-    if old.path != f"{_PKI}/apiserver.crt" or not _can_sign(facts, machine) or not machine.runs("kubelet"):
+def add_serving_names(facts: Facts, machine: Machine, proofs: Sequence[Proof]) -> Remedy | None:
+    old = machine.certificate(proofs[0].thing)
+    if old is None or old.path != f"{_PKI}/apiserver.crt" or not _is_renewable(facts, machine, old.path):
         return None
     stored = settings.of_kubeadm(facts)
     configured = settings.field(stored, "apiServer", "certSANs")
-    names = [*old.names, *missing, *map(str, configured if isinstance(configured, list) else ())]
+    names = [*old.names, *(proof.observation for proof in proofs)]
+    names += map(str, configured if isinstance(configured, list) else ())
     flags = {
         "apiserver-advertise-address": settings.api_address(machine),
         "control-plane-endpoint": facts.endpoint,
@@ -276,15 +287,11 @@ def add_serving_names(facts: Facts, machine: Machine, old: Certificate, missing:
         "service-dns-domain": settings.field(stored, "networking", "dnsDomain"),
         "apiserver-cert-extra-sans": ",".join(dict.fromkeys(names)),
     }
-    lines = [
-        _MAKE_ASIDE,
-        f"mv {_PKI}/apiserver.crt {_PKI}/apiserver.key $aside",
-        f"kubeadm init phase certs apiserver {join(f'--{flag}={value}' for flag, value in flags.items() if value)}",
-    ]
-    return _on(machine.name, "add-serving-names", *lines, *_restart(machine, ["kube-apiserver"]))
+    make = f"kubeadm init phase certs apiserver {join(f'--{flag}={value}' for flag, value in flags.items() if value)}"
+    return _rewriting(machine, "add-serving-names", proofs, f"rm {old.path} {_PKI}/apiserver.key", make)
 
 
-def sign_own_kubelet(facts: Facts, machine: Machine) -> Remedy | None:
+def sign_own_kubelet(facts: Facts, machine: Machine, proof: Proof) -> Remedy | None:
     """Give a control plane's kubelet new credentials. This needs no API server, which may be waiting for it."""
     if not _can_sign(facts, machine):
         return None
@@ -296,44 +303,45 @@ def sign_own_kubelet(facts: Facts, machine: Machine) -> Remedy | None:
         f"--control-plane-endpoint={facts.endpoint or ip_family.host_port(address, machine.api_port)}",
     ]
     make = f"kubeadm init phase kubeconfig kubelet --kubeconfig-dir=$aside/new {join(flags)}"
-    return _with_new_kubelet_conf(machine, "sign-own-kubelet", make)
+    return _with_new_kubelet_conf(machine, "sign-own-kubelet", proof, make)
 
 
-def sign_worker_kubelet(facts: Facts, machine: Machine) -> Remedy | None:
+def sign_worker_kubelet(facts: Facts, machine: Machine, proof: Proof) -> Remedy | None:
     signer = next((each for each in _with_kubeadm(facts) if _can_sign(facts, each)), None)
     if signer is None:
         return None
     user = f"--client-name=system:node:{machine.node_name}"
     sign = command("kubeadm kubeconfig user --org=system:nodes", flags=[user])
     remote = command("ssh", signer.name, sign)  # The signer's shell reads the line again, so it is quoted twice.
-    return _with_new_kubelet_conf(machine, "sign-worker-kubelet", f"{remote} >$aside/new/kubelet.conf")
+    return _with_new_kubelet_conf(machine, "sign-worker-kubelet", proof, f"{remote} >$aside/new/kubelet.conf")
 
 
-def _with_new_kubelet_conf(machine: Machine, name: str, make: str) -> Remedy | None:
+def _with_new_kubelet_conf(machine: Machine, name: str, proof: Proof, make: str) -> Remedy | None:
+    """Replace the kubelet's kubeconfig or its certificate. It takes a new certificate only from a kubeconfig."""
     flags = machine.flags("kubelet")
     has_usual_files = flags.get("kubeconfig", KUBELET_KUBECONFIG) == KUBELET_KUBECONFIG and "cert-dir" not in flags
     rotates = go_booleans.of_flag(settings.of_kubelet(machine, "rotate-certificates", "rotateCertificates"))
-    if not has_usual_files or not rotates:
+    wrong = proof.thing.partition(" (")[0]
+    if not has_usual_files or not rotates or wrong not in (KUBELET_KUBECONFIG, KUBELET_CLIENT):
         return None
-    old = [KUBELET_KUBECONFIG] if KUBELET_KUBECONFIG in machine.files else []
-    if any(path.startswith(_KUBELET_CLIENT) for path in machine.files):
-        old.append(f"{_KUBELET_CLIENT}*")
-    rotated = f"{_KUBELET_CLIENT}current.pem"
-    return _on(
-        machine.name,
-        name,
+    old = [path for path in dict.fromkeys((KUBELET_KUBECONFIG, wrong)) if path in machine.files]
+    # The kubeconfig must name the file that the kubelet rotates, or it expires again in a year. kubeadm's phase
+    # kubelet-finalize makes this edit, but it refuses to run on a node without the CA's key.
+    finish = f"sed -i -E 's#(client-certificate|client-key)-data: .*#\\1: {KUBELET_CLIENT}#' {KUBELET_KUBECONFIG}"
+    if wrong == KUBELET_CLIENT and KUBELET_CLIENT in machine.text(KUBELET_KUBECONFIG):
+        finish = f"cp -a $aside/kubelet.conf {KUBELET_KUBECONFIG}"
+    lines = [
         _MAKE_ASIDE,
         "mkdir $aside/new",
         make,  # If this fails, nothing has been touched.
         *([f"mv {' '.join(old)} $aside"] if old else []),
         f"install -m 600 $aside/new/kubelet.conf {KUBELET_KUBECONFIG}",
         "systemctl restart kubelet",
-        # The kubeconfig must name the file that the kubelet rotates, or it expires again in a year.
-        f"timeout 90 sh -c 'until test -e {rotated}; do sleep 1; done'",
-        # kubeadm's phase kubelet-finalize makes this edit, but it refuses to run on a node without the CA's key.
-        f"sed -i -E 's#(client-certificate|client-key)-data: .*#\\1: {rotated}#' {KUBELET_KUBECONFIG}",
+        f"timeout 90 sh -c 'until test -e {KUBELET_CLIENT}; do sleep 1; done'",
+        finish,
         "systemctl restart kubelet",
-    )
+    ]
+    return _on(machine.name, name, *lines, restarts=["kubelet"])
 
 
 def bind_administrators(facts: Facts) -> Remedy | None:
@@ -382,7 +390,7 @@ def approve_serving_request(facts: Facts, request: str) -> Remedy | None:
     return _kubectl(facts, "approve-serving-request", "certificate approve", request, caution=caution)
 
 
-def undo_rollout(facts: Facts, namespace: str, name: str, revision: int) -> Remedy | None:
+def undo_rollout(facts: Facts, namespace: str, name: str, revision: int, proof: Proof) -> Remedy | None:
     flags = ("-n", namespace, f"--to-revision={revision}")
-    caution = "this gives up the new revision, and returns to the one that serves"
+    caution = f"this gives up the new revision, whose {proof.thing} fails, and returns to the one that serves"
     return _kubectl(facts, "undo-rollout", "rollout undo", f"deployment/{name}", *flags, caution=caution)

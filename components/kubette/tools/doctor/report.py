@@ -12,7 +12,7 @@ from kubette.stdx.printable import multiline, printable
 from kubette.tools.doctor import errors
 from kubette.tools.doctor.changes import Change
 from kubette.tools.doctor.commands import listed
-from kubette.tools.doctor.conditions import foreign_data, host
+from kubette.tools.doctor.conditions import host, restores
 from kubette.tools.doctor.facts import Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Finding, faults
 from kubette.tools.doctor.log_causes import shortened
@@ -42,6 +42,7 @@ class Observed:
     """What the doctor shows without judging it. `healthy_age_s` is None if the cluster was never seen healthy."""
 
     entries: Sequence[errors.Entry] = ()
+    probes: Sequence[Probe] = ()
     api_error: str = ""
     healthy_age_s: float | None = None
     changes: Sequence[Change] = ()
@@ -60,15 +61,9 @@ class _Section(NamedTuple):
     left_out: int = 0
 
 
-def text(
-    cluster: str,
-    findings: Sequence[Finding],
-    checked: int,
-    probes: Sequence[Probe] = (),
-    observed: Observed | None = None,
-) -> str:
+def text(cluster: str, findings: Sequence[Finding], checked: int, observed: Observed) -> str:
     """Return the evidence, then a paragraph for each fault, then the notes."""
-    lines = [_verdict(cluster, findings, checked), *_evidence(findings, probes, observed or Observed())]
+    lines = [_verdict(cluster, findings, checked), *_evidence(findings, observed)]
     for alike in grouped(faults(findings), _kind).values():
         first = alike[0]
         symptoms = list(dict.fromkeys(each.what for each in alike))
@@ -118,21 +113,19 @@ def _has_cause(findings: Sequence[Finding]) -> bool:
     return not all(finding.is_symptom for finding in gravest)
 
 
-def _evidence(findings: Sequence[Finding], probes: Sequence[Probe], observed: Observed) -> list[str]:
+def _evidence(findings: Sequence[Finding], observed: Observed) -> list[str]:
     room = _EVIDENCE_LINES if _has_cause(findings) else _EVIDENCE_LINES_WITHOUT_CAUSE
     lines = []
-    for section in _sections(findings, probes, observed, room, _LINES_MAX):
+    for section in _sections(findings, observed, room, _LINES_MAX):
         more = f" ({section.left_out} more with -o json)" if section.left_out > 0 else ""
         lines.append(f"{section.heading}{more}:" if section.lines else section.heading)
         lines += [f"  {line}" for line in section.lines]
     return lines
 
 
-def _sections(
-    findings: Sequence[Finding], probes: Sequence[Probe], observed: Observed, room: int, lines_max: int
-) -> list[_Section]:
+def _sections(findings: Sequence[Finding], observed: Observed, room: int, lines_max: int) -> list[_Section]:
     # The user must read this finding first, and the errors of the other cluster's objects would only invite repairs.
-    if any(finding.id == foreign_data.ID for finding in findings):
+    if any(finding.id == restores.foreign_data.id for finding in findings):
         return []
     has_failure = bool(faults(findings))
     if _has_cause(findings) or not (has_failure or observed.entries):
@@ -142,9 +135,9 @@ def _sections(
     room -= len(obstacles[:lines_max]) + len(events[:lines_max])
     changes = _changed(observed, has_failure, max(2, room - min(len(observed.entries), room // 2 + 1)))
     shown = errors.most_telling(observed.entries, max(2, room - sum(len(each.lines) for each in changes)))
-    sections = _cut("fails", "What fails", _failed(probes, observed.api_error), lines_max)
+    sections = _cut("fails", "What fails", _failed(observed.probes, observed.api_error), lines_max)
     if not has_failure:
-        sections = _worked(probes)
+        sections = _worked(observed.probes)
     for name, heading in (("errors", "Errors that still repeat"), ("exits", "Recent crashes")):
         entries = [entry for entry in observed.entries if entry.is_exit == (name == "exits")]
         lines = [_entry(entry) for entry in entries if entry in shown]
@@ -214,7 +207,7 @@ def _ago(age_s: float) -> str:
 def _advice(finding: Finding) -> list[str]:
     lines = [f"    do:   {finding.remedy}"] if finding.remedy else []
     if cure := finding.cure:
-        lines.append(f"    on:   {cure.commands[0].machine or 'your computer'}")
+        lines.append(f"    on:   {cure.machine or 'your computer'}")
         if cure.caution:
             lines.append(f"    note: {cure.caution}")
     return lines
@@ -224,28 +217,21 @@ def _count(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def document(
-    cluster: str,
-    findings: Sequence[Finding],
-    probes: Sequence[Probe] = (),
-    observed: Observed | None = None,
-    checked: int = 0,
-) -> dict[str, object]:
-    observed = observed or Observed()
-    sections = _sections(findings, probes, observed, _UNCUT, _UNCUT)
+def document(cluster: str, findings: Sequence[Finding], checked: int, observed: Observed) -> dict[str, object]:
+    sections = _sections(findings, observed, _UNCUT, _UNCUT)
     fields = {
         "cluster": cluster,
         "healthy": not faults(findings),
         "findings": [finding.to_json() for finding in faults(findings)],
         "notes": [finding.to_json() for finding in findings if finding.severity == NOTE],
-        "probes": [asdict(probe) for probe in probes],
+        "probes": [asdict(probe) for probe in observed.probes],
         "errors": [asdict(entry) for entry in observed.entries],
         "last_healthy_age_s": observed.healthy_age_s,
         "changes": [asdict(change) for change in observed.changes],
         "earlier_changes": [asdict(change) for change in observed.earlier_changes],
         "obstacles": dict(observed.obstacles),
         "has_cause": _has_cause(findings),
-        "evidence": _evidence(findings, probes, observed),
+        "evidence": _evidence(findings, observed),
         "verdict": _verdict(cluster, findings, checked),
         "sections": [{"id": each.id, "heading": each.heading, "lines": each.lines} for each in sections],
         "events": [asdict(event) for event in observed.events],

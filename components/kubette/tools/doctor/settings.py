@@ -13,6 +13,8 @@ from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 ADMIN_KUBECONFIG = "/etc/kubernetes/admin.conf"
 KUBELET_KUBECONFIG = "/etc/kubernetes/kubelet.conf"
 ROOT_KUBECONFIG = "/root/.kube/config"
+KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+CLUSTER_INFO = "kube-public/cluster-info"
 _KUBELET_CONFIGS = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml")
 
 
@@ -42,19 +44,23 @@ def of_kubeadm(facts: Facts) -> dict[str, Any]:
 
 
 def in_file(machine: Machine, path: str) -> dict[str, Any]:
-    return mapping(machine.files[path].text) if path in machine.files else {}
+    return mapping(machine.text(path))
 
 
 def kubelet_file(machine: Machine) -> str:
     """Return the kubelet's configuration file. If its command line is unknown, try the usual places."""
-    if _knows_kubelet_flags(machine) or "config" in machine.flags("kubelet"):
+    if machine.commands.get("kubelet"):
         return machine.flags("kubelet").get("config", "")
     return next((path for path in _KUBELET_CONFIGS if path in machine.files), "")
 
 
+def kubelet_config(machine: Machine) -> dict[str, Any]:
+    return in_file(machine, kubelet_file(machine))
+
+
 def of_kubelet(machine: Machine, flag: str, *keys: str) -> Any:
     """Return a setting of the kubelet. Its flag wins over the field of its configuration file."""
-    return machine.flags("kubelet").get(flag) or field(in_file(machine, kubelet_file(machine)), *keys)
+    return machine.flags("kubelet").get(flag) or field(kubelet_config(machine), *keys)
 
 
 def correction(machine: Machine, flag: str, key: str) -> str:
@@ -64,14 +70,16 @@ def correction(machine: Machine, flag: str, key: str) -> str:
     return f"correct {key} in {kubelet_file(machine)}, and restart the kubelet"
 
 
-def _knows_kubelet_flags(machine: Machine) -> bool:
-    return bool(machine.commands.get("kubelet"))
-
-
 def is_standalone(machine: Machine) -> bool:
     """Return whether a kubelet is meant to run its static pods without any API server."""
     has_joined = KUBELET_KUBECONFIG in machine.files or "kubeconfig" in machine.flags("kubelet")
-    return _knows_kubelet_flags(machine) and not has_joined
+    return bool(machine.commands.get("kubelet")) and not has_joined
+
+
+def kubelet_kubeconfigs(machine: Machine) -> set[str]:
+    """Return the files with which a kubelet may have joined."""
+    own = machine.flags("kubelet").get("kubeconfig")
+    return ({own} if own else {KUBELET_KUBECONFIG, "/var/lib/kubelet/kubeconfig"}) & machine.files.keys()
 
 
 def static_pod_path(machine: Machine) -> str:
@@ -93,14 +101,19 @@ def dns_service(facts: Facts) -> k8s.Service | None:
 
 
 def node_name(facts: Facts, machine: Machine) -> str:
-    """Return the name of a machine's Node. After a reset, only the Node's address tells which one that is."""
-    if KUBELET_KUBECONFIG in machine.files or facts.find(resources.NODES, machine.node_name):
+    """Return the name of a machine's Node. Without a kubelet, only the Node's address may tell which it is."""
+    is_joined = KUBELET_KUBECONFIG in machine.files and machine.runs("kubelet")
+    if is_joined or facts.find(resources.NODES, machine.node_name):
         return machine.node_name
     for node in facts.all(resources.NODES):
         addresses = [each.get("address") for each in get_in(node, "status", "addresses") or ()]
         if machine.address in addresses and not facts.machine_of(meta.name(node)):
             return meta.name(node)
     return machine.node_name
+
+
+def encryption(machine: Machine) -> str:
+    return machine.text(machine.flags("kube-apiserver").get("encryption-provider-config", ""))
 
 
 def api_address(machine: Machine) -> str:
@@ -112,13 +125,22 @@ def own_server(machine: Machine) -> str:
 
 
 def server(machine: Machine, kubeconfig: str) -> str:
-    return reading.kubeconfig_server(machine.files[kubeconfig].text) if kubeconfig in machine.files else ""
+    return reading.kubeconfig_server(machine.text(kubeconfig))
+
+
+def has_yet_to_join(facts: Facts, machine: Machine) -> bool:
+    """Return whether a machine is still outside. One with static pods has another job, or has lost its kubeconfig."""
+    return facts.style == "kubeadm" and KUBELET_KUBECONFIG not in machine.files and not machine.manifests
+
+
+def published_url(facts: Facts) -> str:
+    """Return the server to which a join sends a machine."""
+    return reading.kubeconfig_server(get_in(facts.find(resources.CONFIGMAPS, CLUSTER_INFO), "data", "kubeconfig") or "")
 
 
 def endpoint(facts: Facts) -> str:
     """Return the HOST:PORT at which the cluster's clients are meant to reach the API, or an empty string."""
-    published = get_in(facts.find(resources.CONFIGMAPS, "kube-public/cluster-info"), "data", "kubeconfig")
-    votes = Counter([reading.kubeconfig_server(published or "")])
+    votes = Counter([published_url(facts)])
     for machine in facts.machines:
         own = machine.flags("kubelet").get("kubeconfig", KUBELET_KUBECONFIG)
         votes.update(server(machine, path) for path in (ADMIN_KUBECONFIG, "/etc/kubernetes/super-admin.conf", own))
@@ -128,11 +150,9 @@ def endpoint(facts: Facts) -> str:
 
 
 def running_server(facts: Facts) -> str:
-    """Return the HOST:PORT of one API server that runs, without any load balancer in front of it."""
-    for machine in facts.powered:
-        if machine.runs("kube-apiserver"):
-            return ip_family.host_port(api_address(machine), machine.api_port)
-    return facts.endpoint
+    """Return the URL of one API server that runs, without any load balancer in front of it."""
+    running = (own_server(machine) for machine in facts.powered if machine.runs("kube-apiserver"))
+    return next(running, f"https://{facts.endpoint}")
 
 
 def working_kubeconfigs(facts: Facts, machine: Machine) -> set[str]:
@@ -144,5 +164,5 @@ def has_other_users(machine: Machine) -> bool:
     users = [unit.get("User") for unit in machine.units.values()]
     for manifest in machine.manifests:
         users.append(field(manifest.document, "spec", "securityContext", "runAsUser"))
-        users.append(field(manifest.container, "securityContext", "runAsUser"))
+        users.append(field(manifest.pod.container, "securityContext", "runAsUser"))
     return any(user and user not in ("root", "0") for user in users)

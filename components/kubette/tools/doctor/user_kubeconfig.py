@@ -17,8 +17,8 @@ def complaint(environ: dict[str, str], api_port: int, facts: Facts) -> str:
     paths = kubeconfig_file.all_paths(environ)
     listed = ", ".join(map(str, paths))
     try:
-        documents = {path: kubeconfig.read_document(str(path)) for path in paths if _exists(path)}
-    except kubeconfig.KubeconfigError as error:
+        documents = {path: kubeconfig.read_document(str(path)) for path in paths if path.exists()}
+    except (kubeconfig.KubeconfigError, OSError) as error:
         return str(error)
     merged = _merged(documents)
     name = merged["current-context"]
@@ -37,13 +37,6 @@ def complaint(environ: dict[str, str], api_port: int, facts: Facts) -> str:
     home = next(path for path, each in documents.items() if kubeconfig_owner.entry(each, "context", name))
     refusal = asyncio.run(_refusal(merged, home.absolute().parent))
     return refusal and f"a request with its current context {name} fails: {refusal}"
-
-
-def _exists(path: Path) -> bool:
-    try:
-        return path.exists()
-    except OSError:  # Reading it then gives the error that the user needs.
-        return True
 
 
 def _merged(documents: Mapping[Path, dict[str, Any]]) -> dict[str, Any]:

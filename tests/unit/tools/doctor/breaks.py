@@ -177,23 +177,10 @@ def kubelet_config(text: str) -> Break:
     return file(0, "/var/lib/kubelet/config.yaml", text)
 
 
-def oidc_failed(seconds_ago: float) -> Break:
-    line = f"E0101 {stamp(seconds_ago)[11:19]}.0 1 oidc.py] oidc authenticator: initializing plugin: connection refused"
-    issuer = flag("kube-apiserver", "oidc-issuer-url", "https://127.0.0.1:5556")
-    return both(issuer, container("kube-apiserver", "CONTAINER_RUNNING", 0, line))
-
-
 BAD_COREFILE = "/etc/coredns/Corefile:7 - Error during parsing: Unknown directive 'foward'"
 RELOAD_FAILED = f"[ERROR] plugin/reload: Corefile changed but reload failed: {BAD_COREFILE}"
 NO_NETWORK = {"type": "Ready", "status": "False", "message": "Network plugin returns error: cni plugin not initialized"}
 IDENTITY_FIRST = "resources: [{resources: [secrets], providers: [{identity: {}}, {aescbc: {}}]}]"
-
-
-def image_of(component: str, image: str) -> Break:
-    made = healthy.manifest(component, healthy.FLAGS[component])
-    assert made.document is not None
-    document = {**made.document, "spec": {"containers": [{**made.container, "image": image}]}}
-    return manifest(component, document=document)
 
 
 def image_tag(component: str, tag: str) -> Break:
@@ -261,6 +248,11 @@ def emptied(facts: Facts) -> Facts:
     return etcd(1, 1, lacks="/registry/configmaps/kube-system/kubeadm-config")(nothing)
 
 
+def never_filled(facts: Facts) -> Facts:
+    """The first kubeadm init has failed, so the kubelet still has the kubeconfig that it was given at the start."""
+    return both(emptied, file(0, KUBELET_CONF, healthy.KUBECONFIG))(facts)
+
+
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 ADMIN_CONF = "/etc/kubernetes/admin.conf"
 UNKNOWN_CA = 'Get "https://192.168.56.11:6443/api": x509: certificate signed by unknown authority'
@@ -269,21 +261,20 @@ BAD_WEBHOOK = 'failed calling webhook "policy.example.com": x509: certificate ha
 NO_SPACE = container("etcd", "CONTAINER_EXITED", 2, "Error: write /var/lib/etcd/wal: no space left on device")
 BACKED = listed("endpointslices", obj("web-1", "default", labels={"kubernetes.io/service-name": "web"}, endpoints=[{}]))
 UNDECLARED = spec("services", "web", ports=[{"port": 80, "targetPort": 8080}])
-STUCK_CRD = both(
-    listed("customresourcedefinitions", deleted(obj("widgets.example.com"), 90)),
-    being_deleted("widgets.example.com", "first", "default"),
+STUCK_NAMESPACE = both(
+    listed("namespaces", deleted(obj("old"), 90)), being_deleted("widgets.example.com", "first", "old")
 )
 # Condition, what its files show, what the running cluster shows, and words that its finding must have.
 SUSPICIONS: list[tuple[str, Break, Break, str]] = [
     (
         "certificate-signer-wrong",
-        certified(f"{PKI}/apiserver.crt", signer=f"{PKI}/etcd/ca.crt"),
+        certified(f"{PKI}/apiserver.crt", signer_key="key of etcd/ca"),
         probed(Need.CLIENT, KUBELET_CONF, UNKNOWN_CA, "node01"),
         f"not by {PKI}/ca.crt",
     ),
     (
         "certificate-key-mismatch",
-        on(0, keys=lambda m: {**m.keys, f"{PKI}/apiserver.key": "another"}),
+        on(0, keys=lambda m: {**m.keys, f"{PKI}/apiserver.key": ("another",)}),
         container("kube-apiserver", "CONTAINER_EXITED", 1, "Error: tls: private key does not match public key"),
         "private key does not match public key",
     ),
@@ -295,7 +286,7 @@ SUSPICIONS: list[tuple[str, Break, Break, str]] = [
     ),
     (
         "service-account-key-mismatch",
-        on(0, keys=lambda m: {**m.keys, f"{PKI}/sa.pub": "another"}),
+        on(0, keys=lambda m: {**m.keys, f"{PKI}/sa.pub": ("another",)}),
         probed(Need.CLIENT, "pod/kube-proxy-node01", "Unauthorized", "node01"),
         "Unauthorized",
     ),
@@ -319,11 +310,11 @@ SUSPICIONS: list[tuple[str, Break, Break, str]] = [
     ),
     (
         "kubeconfig-client-unknown",
-        certified(f"{ADMIN_CONF} (client certificate)", signer=""),
+        certified(f"{ADMIN_CONF} (client certificate)", signer_key=""),
         probed(Need.CLIENT, ADMIN_CONF, "Unauthorized", "controlplane"),
         "Unauthorized",
     ),
-    ("etcd-data-dir-wrong", on(0, folders={}), on(0, etcd=Etcd(error="x")), "no such directory"),
+    ("etcd-data-dir-wrong", on(0, folders={}), both(on(0, etcd=Etcd(error="x")), RESTORED), "no such directory"),
     ("etcd-emptied", etcd(1, 1, lacks="/registry/x"), emptied, "restore a snapshot"),
     ("node-not-joined", without(0, KUBELET_CONF), unjoined(0), "has lost its kubeconfig"),
 ]

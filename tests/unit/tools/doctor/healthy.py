@@ -44,6 +44,7 @@ LEAVES = {
     "etcd/server": "etcd/ca",
 }
 KUBECONFIG = "clusters:\n- cluster:\n    server: https://192.168.56.11:6443\n"
+ROTATED = "users:\n- user:\n    client-certificate: /var/lib/kubelet/pki/kubelet-client-current.pem\n"
 
 
 def stamp(seconds_ago: float) -> str:
@@ -89,9 +90,9 @@ def manifest(component: str, flags: dict[str, str]) -> Manifest:
 
 
 def certificate(path: str, signer: str, key: str, **rest: Any) -> Certificate:
-    return replace(
-        Certificate(path, f"CN={path}", f"CN={signer}", NOW - 1000, NOW + YEAR, signer=signer, key=key), **rest
-    )
+    signer_key = f"key of {signer.removeprefix(f'{PKI}/').removesuffix('.crt')}"
+    made = Certificate(path, f"CN={path}", f"CN={signer}", NOW - 1000, NOW + YEAR, key=key)
+    return replace(made, **{"signer_key": signer_key, **rest})
 
 
 def running(unit: str) -> dict[str, str]:
@@ -123,10 +124,11 @@ def control_plane() -> Machine:
         f"/etc/kubernetes/{name}.conf": File(KUBECONFIG, 0o600)
         for name in ("admin", "kubelet", "scheduler", "controller-manager")
     }
+    files["/etc/kubernetes/kubelet.conf"] = File(KUBECONFIG + ROTATED, 0o600)
     files["/var/lib/kubelet/config.yaml"] = File(f"clusterDNS:\n- 10.96.0.10\nstaticPodPath: {MANIFESTS}\n")
-    keys = {f"{PKI}/{leaf}.key": f"key of {leaf}" for leaf in LEAVES} | {
-        f"{PKI}/sa.key": "key of sa",
-        f"{PKI}/sa.pub": "key of sa",
+    keys = {f"{PKI}/{leaf}.key": (f"key of {leaf}",) for leaf in LEAVES} | {
+        f"{PKI}/sa.key": ("key of sa",),
+        f"{PKI}/sa.pub": ("key of sa",),
     }
     member = {"ID": 1, "name": "controlplane", "clientURLs": ["https://192.168.56.11:2379"]}
     status = {"Endpoint": "https://192.168.56.11:2379", "Status": {"header": {"member_id": 1}, "dbSize": 1 << 20}}

@@ -1,6 +1,5 @@
 """Each condition named in a cluster that is broken so, and none in one that is whole."""
 
-import ast
 import functools
 import importlib
 import json
@@ -9,13 +8,11 @@ import re
 import subprocess
 from collections.abc import Callable, Iterator
 from dataclasses import fields, is_dataclass, replace
-from pathlib import Path
 from typing import Any
 
 import pytest
 
-from kubette.tools.doctor import conditions, finding, links, machine_report, report
-from kubette.tools.doctor.conditions import failures, host, static_pods
+from kubette.tools.doctor import conditions, finding, machine_report, parts, report
 from kubette.tools.doctor.facts import (
     Etcd,
     Facts,
@@ -35,7 +32,7 @@ from .breaks import (
     NO_SPACE,
     RESTORED,
     STAND_IN,
-    STUCK_CRD,
+    STUCK_NAMESPACE,
     SUSPICIONS,
     UNDECLARED,
     WEB,
@@ -75,7 +72,7 @@ def found(facts: Facts) -> list[finding.Finding]:
 
 
 def test_a_rule_with_a_bug_is_reported_beside_the_findings_of_the_others() -> None:
-    buggy = finding.Condition("buggy", finding.NOTE, "", lambda facts: facts.objects["none"])
+    buggy = parts.FILES.note("buggy", "")(lambda facts: facts.objects["none"])
     own, other = finding.examine(without_api(healthy.facts()), (buggy, *conditions.TABLE))
     assert (own.id, other.id) == ("kubette-fault", "apiserver-unreachable")
     assert "the rule buggy has failed" in own.what
@@ -84,7 +81,7 @@ def test_a_rule_with_a_bug_is_reported_beside_the_findings_of_the_others() -> No
 def test_a_healthy_cluster_yields_nothing() -> None:
     assert found(healthy.facts()) == []
     assert (
-        report.text("kubette", [], len(conditions.TABLE))
+        report.text("kubette", [], len(conditions.TABLE), report.Observed())
         == f'Cluster "kubette": no failure found ({len(conditions.TABLE)} conditions looked for).'
     )
 
@@ -144,7 +141,7 @@ def test_the_names_in_every_story_stay_text(kind: str) -> None:
         own_names = tuple(replace(new, name=old.name, node=new.node_name) for new, old in machines)
         for one in found(replace(hostile, machines=own_names)):
             assert f"{one.where}{one.what}{one.why}{one.remedy}".isprintable()
-            lines.update([each.line for each in one.cure.commands] if one.cure else commands(one.remedy))
+            lines.update(one.cure.lines if one.cure else commands(one.remedy))
     assert sum(";ran;" in line for line in lines) > 3
     script = "\n".join(lines) + "\n"
     done = subprocess.run(["bash", "-c", HARMLESS_SHELL], input=script, capture_output=True, text=True, check=False)
@@ -162,27 +159,12 @@ def reworded(condition: finding.Condition) -> finding.Condition:
 @pytest.mark.more
 def test_rewording_the_messages_changes_no_diagnosis() -> None:
     table = list(map(reworded, conditions.TABLE))
-    # Failed probes give the links of each story something to hide.
+    # Failed probes give each story something to hide.
     failed = [probed(need, KUBELET_CONF, "i/o timeout", "node01") for need in (Need.CLIENT, Need.LOGS, Need.LOOKUP)]
     for condition, broken, _ in STORIES:
         facts = both(broken, *failed)(healthy.facts())
         diagnosis = [(one.id, one.severity, one.where) for one in found(facts)]
         assert [(one.id, one.severity, one.where) for one in finding.examine(facts, table)] == diagnosis, condition
-
-
-@pytest.mark.more
-def test_every_link_names_conditions_that_exist() -> None:
-    named = set()
-    for path in Path(finding.__file__).parent.rglob("*.py"):
-        for node in ast.walk(ast.parse(path.read_text())):
-            match node:
-                case ast.Call(ast.Name("link"), words) | ast.keyword("sparing", ast.Tuple(words)):
-                    named.update(word.value for word in words if isinstance(word, ast.Constant))
-    shared = (links.ETCD_OUTAGES, links.RUNTIME_OUTAGES, links.EXITS, failures._OF_CERTIFICATES, failures._OF_NODE)
-    named.update(host._OF_GATEWAY.ids, host._UNRELATED, host._OF_FAULTS, links.SYMPTOMS)
-    assert named.union(*shared, failures._OF_KUBECONFIGS, static_pods._OF_SETTINGS) <= {
-        condition.id for condition in conditions.TABLE
-    }
 
 
 def test_every_condition_has_a_story_and_a_name_of_its_own() -> None:
@@ -198,13 +180,13 @@ def test_what_is_over_or_meant_so_is_no_fault(harmless: Break) -> None:
 
 def test_a_stand_in_is_a_note_and_no_fault() -> None:
     findings = found(STAND_IN(healthy.facts()))
-    verdict, note, _ = report.text("kubette", findings, 1).splitlines()
+    verdict, note, _ = report.text("kubette", findings, 1, report.Observed()).splitlines()
     assert "no failure found" in verdict
     assert note.startswith("note: pod default/web: container nginx runs a stand-in")
-    assert report.document("kubette", findings)["healthy"]
+    assert report.document("kubette", findings, 1, report.Observed())["healthy"]
 
 
-def test_causes_stand_before_effects_and_errors_before_warnings() -> None:
+def test_a_cause_takes_the_place_of_its_symptom_and_errors_stand_before_warnings() -> None:
     broken = both(
         unit(1, "kubelet", UnitFileState="disabled"),
         without_api,
@@ -212,7 +194,6 @@ def test_causes_stand_before_effects_and_errors_before_warnings() -> None:
     )
     assert [one.id for one in found(broken(healthy.facts()))] == [
         "apiserver-etcd-endpoint-wrong",
-        "apiserver-unreachable",
         "unit-disabled",
     ]
 
@@ -237,7 +218,10 @@ def test_no_repair_is_advised_that_would_start_the_pods_of_another_cluster() -> 
     facts = both(foreign_data.BY_HAND, probed(Need.WRITE, "webhook mesh", BAD_WEBHOOK))(healthy.facts())
     findings = found(facts)
     assert [one.id for one in findings] == ["etcd-foreign-data"]
-    assert report.text("kubette", findings, 1, facts.probes).splitlines()[1:3] == ["", "✗ etcd  [etcd-foreign-data]"]
+    assert report.text("kubette", findings, 1, report.Observed(probes=facts.probes)).splitlines()[1:3] == [
+        "",
+        "✗ etcd  [etcd-foreign-data]",
+    ]
 
 
 def test_without_an_api_server_nothing_is_said_about_objects() -> None:
@@ -302,13 +286,13 @@ MAINTENANCE: dict[str, Break] = {
     "a busy computer": BUSY,
     "a renamed node": renamed,
     "a bundle of CAs": both(
-        certified(f"{PKI}/ca.crt", key="new", bundled=("key of ca",)),
+        certified(f"{PKI}/ca.crt", key="new", members=(healthy.certificate("", "", "key of ca"),)),
         certified(f"{PKI}/apiserver.crt", signer_key="key of ca"),
         certified(f"{ADMIN_CONF} (client certificate)", signer_key="new"),
     ),
     "two service account keys": both(
         file(0, f"{PKI}/old.pub"),
-        on(0, keys=lambda m: {**m.keys, f"{PKI}/old.pub": "old"}),
+        on(0, keys=lambda m: {**m.keys, f"{PKI}/old.pub": ("old",)}),
         on(
             0,
             commands=lambda m: {
@@ -366,7 +350,7 @@ def test_a_failed_probe_that_a_rule_explains_is_not_reported_again() -> None:
         spec("deployments", "coredns", replicas=0),
     )
     assert fault_ids(both(failed, causes)) == ["kubelet-not-running", "webhook-unavailable", "dns-down"]
-    assert fault_ids(STUCK_CRD) == ["crd-stuck"]
+    assert fault_ids(STUCK_NAMESPACE) == ["namespace-stuck"]
 
 
 def test_a_fault_on_another_machine_does_not_hide_a_failed_probe() -> None:
@@ -384,7 +368,9 @@ def test_a_webhook_that_refuses_leases_is_named_in_place_of_the_leader() -> None
 
 def test_only_what_has_worked_is_said_to_work() -> None:
     probes = (Probe(Need.WRITE, "a", Outcome.WORKED), Probe(Need.LOOKUP, "b", Outcome.UNTRIED, "DNS is starting"))
-    _, worked, note = report.text("a", found(replace(healthy.facts(), probes=probes)), 1, probes).splitlines()
+    _, worked, note = report.text(
+        "a", found(replace(healthy.facts(), probes=probes)), 1, report.Observed(probes=probes)
+    ).splitlines()
     assert worked == "These were tried and work: dry runs of writes."
     assert note.startswith("note: not tried: name lookups (b), because DNS is starting")
 
@@ -402,14 +388,22 @@ def test_members_that_are_silent_although_etcd_reads_are_no_fault() -> None:
 def test_on_a_busy_computer_a_timeout_is_no_fault_but_a_refusal_is() -> None:
     late = both(etcd(3, 2), probed(Need.LOOKUP, "kubernetes", "i/o timeout", "node01"))
     assert fault_ids(late) == ["etcd-member-unreachable", "lookup-failed"]
-    assert "could not tell" in report.text("a", found(both(BUSY, late)(healthy.facts())), 1).splitlines()[0]
+    assert (
+        "could not tell"
+        in report.text("a", found(both(BUSY, late)(healthy.facts())), 1, report.Observed()).splitlines()[0]
+    )
     refused = etcd(3, 2, unreached={"https://m2:2379": "connection refused"})
     assert fault_ids(both(BUSY, late, refused)) == ["etcd-member-unreachable"]
 
 
 def test_each_note_has_its_own_remedy_below_it() -> None:
     notes = [finding.Finding(name, finding.NOTE, "here", "seen", "why", f"mend {name}") for name in ("a", "b")]
-    assert [line.split()[-1] for line in report.text("c", notes, 1).splitlines()[1:]] == ["[a]", "a", "[b]", "b"]
+    assert [line.split()[-1] for line in report.text("c", notes, 1, report.Observed()).splitlines()[1:]] == [
+        "[a]",
+        "a",
+        "[b]",
+        "b",
+    ]
 
 
 def test_the_service_of_dns_may_have_another_name() -> None:
@@ -426,26 +420,14 @@ def test_a_stopped_gateway_explains_a_silent_api_server() -> None:
     assert fault_ids(both(without_api, stalled)) == ["process-stopped"]
 
 
-@pytest.mark.parametrize(("pods", "attempt"), [(["old", "new"], 1), (["new"], 0)])
-def test_a_crash_of_the_newest_kube_proxy_is_named(pods: list[str], attempt: int) -> None:
-    listing = []
-    for created, pod in enumerate(pods):
-        labels = {
-            "io.kubernetes.pod.namespace": "kube-system",
-            "io.kubernetes.pod.name": pod,
-            "io.kubernetes.pod.uid": pod,
-        }
-        metadata = {"name": "kube-proxy", "attempt": attempt}
-        listing.append({"labels": labels, "metadata": metadata, "state": "CONTAINER_EXITED", "createdAt": created})
-    sections = {
-        "containers": [json.dumps({"containers": listing})],
-        "log /var/log/pods/kube-system_new_new/kube-proxy": ['E0103 12:00:00.0 1 run.go] "command failed" err="no"'],
-    }
-    facts = healthy.facts()
-    worker = replace(facts.machines[-1], containers=machine_report._containers(sections))
-    assert [one.id for one in found(replace(facts, machines=(*facts.machines[:-1], worker)))] == [
-        "kube-proxy-crash-loop"
+def test_only_the_newest_container_of_a_pod_counts() -> None:
+    labels = {f"io.kubernetes.pod.{key}": "a" for key in ("namespace", "name", "uid")}
+    listing = [
+        {"labels": labels, "metadata": {"name": "etcd", "attempt": attempt}, "state": state, "createdAt": attempt}
+        for attempt, state in enumerate(("CONTAINER_EXITED", "CONTAINER_RUNNING"))
     ]
+    (newest,) = machine_report._containers({"containers": [json.dumps({"containers": listing})]})
+    assert (newest.attempt, newest.state) == (1, "CONTAINER_RUNNING")
 
 
 def test_a_foreign_pod_network_that_works_yields_nothing() -> None:
@@ -476,7 +458,7 @@ def test_no_new_cluster_is_advised_while_the_silent_members_run() -> None:
 
 
 def test_no_join_is_advised_while_the_api_is_down() -> None:
-    assert "get the API server to work first" in advice_on("node-not-joined", both(unjoined(1), without_api))
+    assert fault_ids(both(unjoined(1), without_api)) == ["apiserver-unreachable"]
 
 
 def test_the_corefile_is_not_blamed_for_a_file_that_coredns_lacks() -> None:

@@ -3,12 +3,14 @@
 import re
 from dataclasses import replace
 
+import pytest
+
 from kubette.tools.doctor import copies, finding
 from kubette.tools.doctor.facts import HOLLOW_NODES, Copy, Facts
 from kubette.tools.doctor.probes import targets
 
 from . import healthy
-from .breaks import both, image_tag, listed, on, spec, status
+from .breaks import both, image_tag, listed, on, spec, status, webhook
 from .healthy import obj, pod
 from .test_conditions import STORIES
 
@@ -23,10 +25,8 @@ def fault_ids(facts: Facts) -> list[str]:
     return [each.id for each in finding.faults(copies.examine(facts))]
 
 
-def test_the_originals_leases_versions_and_addons_are_no_faults() -> None:
-    original = both(
-        listed("leases", keep=False), listed("daemonsets", keep=False), image_tag("kube-scheduler", "v1.20.0")
-    )
+def test_the_originals_leases_and_addons_are_no_faults() -> None:
+    original = both(listed("leases", keep=False), listed("daemonsets", keep=False))
     (note,) = copies.examine(as_copy(original(healthy.facts())))
     assert (note.id, note.severity) == ("probe-untried", finding.NOTE)
     assert "do not apply" in note.what
@@ -53,9 +53,25 @@ def test_an_unready_pod_is_found_without_its_events() -> None:
 
 
 def test_what_the_input_lacks_is_not_missing() -> None:
-    facts = listed("serviceaccounts", keep=False)(healthy.facts())
-    assert "service-account-missing" in fault_ids(as_copy(facts))
-    assert fault_ids(as_copy(facts, "serviceaccounts")) == []
+    facts = listed("validatingwebhookconfigurations", webhook("absent"))(healthy.facts())
+    assert fault_ids(as_copy(facts)) == ["webhook-unavailable"]
+    assert fault_ids(as_copy(facts, "services")) == []
+
+
+@pytest.mark.parametrize(
+    ("release", "conditions"),
+    [
+        ("v1.40.0", set()),
+        ("v1.41.0", {"kubelet-version-skew", "kube-proxy-version-skew"}),
+        ("v1.36.0", {"kubelet-version-skew", "kube-proxy-version-skew"}),
+    ],
+)
+def test_the_nodes_must_fit_the_release_that_the_copy_was_given(release: str, conditions: set[str]) -> None:
+    assert set(fault_ids(as_copy(replace(healthy.facts(), version=release)))) == conditions
+
+
+def test_the_skew_within_the_originals_control_plane_is_found() -> None:
+    assert fault_ids(as_copy(image_tag("kube-scheduler", "v1.35.0")(healthy.facts()))) == ["component-version-skew"]
 
 
 def test_hundreds_of_caveats_of_one_reason_make_one_note() -> None:
@@ -73,7 +89,7 @@ def test_hundreds_of_caveats_of_one_reason_make_one_note() -> None:
 def test_a_remedy_that_changes_an_object_names_the_copy() -> None:
     first = copies.examine(as_copy(spec("nodes", "node01", unschedulable=True)(healthy.facts())))[0]
     assert first.cure is not None
-    assert first.cure.commands == (finding.Command(finding.HOST, f"{KUBECTL} uncordon node01"),)
+    assert (first.cure.machine, first.cure.lines) == (finding.COMPUTER, (f"{KUBECTL} uncordon node01",))
 
 
 def test_a_lost_node_is_not_taken_for_the_machine_of_its_name() -> None:

@@ -119,20 +119,22 @@ def test_the_first_screen_has_the_cause_however_much_evidence_there_is() -> None
     entries = [errors.Entry((f"unit{age}",), ("a",), "failed", 2, age, 0) for age in range(40, 0, -1)]
     changed = [changes.Change(("a",), f"/{number}", "changed", ("+ x",) * 50) for number in range(9)]
     probes = [Probe(need, "x", Outcome.FAILED, "refused") for need in Need]
-    observed = report.Observed(entries, "", 60, changed)
-    proved = report.text("k", [CAUSE], 1, probes, observed).splitlines()
+    observed = report.Observed(entries, probes, "", 60, changed)
+    proved = report.text("k", [CAUSE], 1, observed).splitlines()
     assert proved.index("    do:   look at its log") < 23  # The lines `on:` and `note:` may follow.
     assert "The cause is unknown" not in "".join(proved)
-    assert "The cause is unknown" in "".join(report.text("k", [SYMPTOM], 1, probes, observed).splitlines()[:25])
-    assert len(report.document("k", [CAUSE], probes, observed)["errors"]) == 40
+    assert "The cause is unknown" in "".join(report.text("k", [SYMPTOM], 1, observed).splitlines()[:25])
+    assert len(report.document("k", [CAUSE], 1, observed)["errors"]) == 40
 
 
 def test_a_quotation_can_neither_control_the_terminal_nor_begin_a_line() -> None:
     evil = "a\x1b]52;c;x\x07\n    do:   rm"
-    observed = report.Observed([], "", 60, [changes.Change(("a",), evil, "new")])
-    said = report.text("k", [CAUSE], 1, [Probe(Need.WRITE, evil, Outcome.FAILED, evil)], observed)
+    observed = report.Observed(
+        [], [Probe(Need.WRITE, evil, Outcome.FAILED, evil)], "", 60, [changes.Change(("a",), evil, "new")]
+    )
+    said = report.text("k", [CAUSE], 1, observed)
     assert all(line.isprintable() and not line.startswith("    do:   rm") for line in said.split("\n"))
-    assert "\\u001b" not in json.dumps(report.document("k", [CAUSE], (), observed))
+    assert "\\u001b" not in json.dumps(report.document("k", [CAUSE], 1, observed))
 
 
 @pytest.mark.parametrize(("namespace", "count"), [("metallb-system", 1), ("shop", 0)])
@@ -191,6 +193,6 @@ def test_programs_that_fail_for_different_reasons_get_an_entry_each() -> None:
 
 
 def test_findings_that_differ_only_in_their_symptom_share_a_paragraph() -> None:
-    text = report.text("a", [SYMPTOM, replace(SYMPTOM, what="no lease"), CAUSE], 1)
+    text = report.text("a", [SYMPTOM, replace(SYMPTOM, what="no lease"), CAUSE], 1, report.Observed())
     assert "    seen: no leader\n    seen: no lease\n    why:" in text
     assert text.count("✗") == 2

@@ -141,7 +141,7 @@ async def test_a_service_is_not_blamed_for_its_endpoint(monkeypatch: pytest.Monk
 
 
 def test_a_target_without_a_result_is_untried() -> None:
-    plan = [targets.ProxyHealth("a"), targets.ProxyHealth("b")]
+    plan = [targets.Connection("a", "a", 1), targets.Connection("b", "b", 1)]
     probes = from_machines.read("node01", plan, 'a warning\n[1, "worked", ""]\n')
     assert [probe.outcome for probe in probes] == [Outcome.UNTRIED, Outcome.WORKED]
 
@@ -185,35 +185,6 @@ async def test_a_lookup_must_return_the_services_address(
     monkeypatch.setattr(from_machines, "_DNS_PORT", server.get_extra_info("sockname")[1])
     outcome, detail = await from_machines.try_patiently(targets.Lookup("web.test", "127.0.0.1", wanted))
     server.close()
-    assert outcome is (Outcome.FAILED if cause else Outcome.WORKED)
-    assert detail.partition(": ")[2] == cause
-
-
-@pytest.mark.usefixtures("one_patient_attempt")
-@pytest.mark.parametrize(
-    ("response", "cause"),
-    [
-        (b"HTTP/1.1 200 OK\r\n\r\n", ""),
-        (b"HTTP/1.1 503 Service Unavailable\r\n\r\n", "503 Service Unavailable"),
-        (b"", "EOF"),
-        (b"SSH-2.0\r\n\r\n", "malformed HTTP response"),
-    ],
-)
-async def test_kube_proxy_is_judged_only_if_its_health_port_is_open(
-    monkeypatch: pytest.MonkeyPatch, response: bytes, cause: str
-) -> None:
-    async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        await reader.readuntil(b"\r\n\r\n")
-        writer.write(response)
-        writer.close()
-
-    target = targets.ProxyHealth("127.0.0.1")
-    with socket.socket() as port:
-        port.bind(("127.0.0.1", 0))
-        monkeypatch.setattr(from_machines, "_PROXY_HEALTH_PORT", port.getsockname()[1])
-        assert (await from_machines.try_patiently(target))[0] is Outcome.UNTRIED
-        async with await asyncio.start_server(respond, sock=port):
-            outcome, detail = await from_machines.try_patiently(target)
     assert outcome is (Outcome.FAILED if cause else Outcome.WORKED)
     assert detail.partition(": ")[2] == cause
 

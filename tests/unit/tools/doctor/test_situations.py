@@ -20,7 +20,7 @@ from .healthy import NOW, obj, stamp
 REFUSED = 'Get "https://127.0.0.1:6443/api": dial tcp 127.0.0.1:6443: connect: connection refused'
 OVERLOADED = "Too many requests, please try again later."
 PARTITION = "kubette chaos partition node01"
-CUT_OFF = both(*(probed(need, KUBELET_CONF, "i/o timeout", "node01") for need in (Need.CLIENT, Need.LOGS)))
+CUT_OFF = both(*(probed(need, "x", "i/o timeout", "node01") for need in (Need.CLIENT, Need.LOGS)))
 UNPULLED = listed("pods", healthy.waiting(healthy.pod("typo"), "ErrImagePull", "not found"))
 
 
@@ -55,7 +55,7 @@ def test_containers_that_were_not_listed_are_not_taken_for_stopped_ones() -> Non
 def test_objects_that_were_not_read_are_not_said_to_be_unchanged(tmp_path: Path, recorded: dict, present: dict) -> None:
     (tmp_path / "last-healthy.json").write_text(json.dumps([[time.time(), recorded]]))
     observed = examination._with_changes(report.Observed(), layout.Layout(tmp_path), Facts(NOW), present)
-    said = report.text("a", examine(without_api), 1, (), observed)
+    said = report.text("a", examine(without_api), 1, observed)
     assert "\nThe doctor could not compare the API's objects. Nothing else" in said
 
 
@@ -98,17 +98,17 @@ def test_the_url_of_a_missing_etcd_is_not_called_wrong() -> None:
 
 
 def test_an_injected_fault_comes_first_and_is_the_only_advice_for_what_it_breaks() -> None:
-    in_force = {"injected_faults": (PARTITION,), "fault_proofs": {PARTITION: "node01 is cut off"}}
+    in_force = {"injected_faults": {PARTITION: "node01 is cut off"}}
     fault, *effects, unrelated = examine(BUSY, CUT_OFF, UNPULLED, **in_force)
     assert (fault.id, fault.severity, fault.remedy) == ("fault-injected", finding.ERROR, "kubette chaos heal")
     assert [each.remedy.startswith("deal with the injected fault") for each in effects] == [True, True]
     assert unrelated.remedy.startswith("check the image")
-    assert "cause is unknown" not in report.text("a", [fault, *effects], 1)
+    assert "cause is unknown" not in report.text("a", [fault, *effects], 1, report.Observed())
     assert fault_ids(UNPULLED, **in_force) == ["pod-image-not-found"]
 
 
 def test_a_fault_that_has_not_hit_explains_nothing() -> None:
-    assert fault_ids(CUT_OFF, injected_faults=(PARTITION,)) == ["client-refused", "logs-unavailable"]
+    assert fault_ids(CUT_OFF, injected_faults={PARTITION: ""}) == ["client-refused", "logs-unavailable"]
 
 
 def test_a_fault_that_has_just_ended_explains_symptoms_but_no_stopped_unit() -> None:
@@ -134,14 +134,14 @@ def test_the_events_of_a_failing_pods_predecessors_are_shown() -> None:
 
 def test_the_cause_is_called_unknown_only_if_no_finding_names_one() -> None:
     crashed = report.Observed([errors.Entry(("ledger",), ("node01",), "exited", 1, 5, 5, is_exit=True)])
-    assert "The cause is unknown" in report.text("a", examine(CUT_OFF), 1)
-    assert "cause is unknown" not in report.text("a", examine(CUT_OFF, UNPULLED), 1)
-    assert "cause is unknown" not in report.text("a", [], 1, (), crashed)
+    assert "The cause is unknown" in report.text("a", examine(CUT_OFF), 1, report.Observed())
+    assert "cause is unknown" not in report.text("a", examine(CUT_OFF, UNPULLED), 1, report.Observed())
+    assert "cause is unknown" not in report.text("a", [], 1, crashed)
 
 
 def test_replicas_share_a_paragraph_and_stand_ins_a_line() -> None:
     pods = [healthy.waiting(healthy.pod(name), "CreateContainerError", "no") for name in ("a-1", "a-2", "b-1")]
-    said = report.text("a", examine(listed("pods", *pods), STAND_IN), 1)
+    said = report.text("a", examine(listed("pods", *pods), STAND_IN), 1, report.Observed())
     assert [line for line in said.splitlines() if line.startswith(("✗", "note"))] == [
         "✗ pod/a-1, pod/a-2  [pod-config-missing]",
         "✗ pod/b-1  [pod-config-missing]",
@@ -152,8 +152,8 @@ def test_replicas_share_a_paragraph_and_stand_ins_a_line() -> None:
 def test_the_document_has_each_sentence_of_the_text_uncut() -> None:
     probes = [Probe(need, "x", Outcome.FAILED, "refused") for need in Need]
     findings = examine(CUT_OFF)
-    document = report.document("a", findings, probes)
-    assert document["verdict"] == report.text("a", findings, 1, probes).splitlines()[0]
+    document = report.document("a", findings, 1, report.Observed(probes=probes))
+    assert document["verdict"] == report.text("a", findings, 1, report.Observed(probes=probes)).splitlines()[0]
     assert [(each["id"], len(each["lines"])) for each in document["sections"]] == [
         ("fails", len(Need)),
         ("changes", 0),

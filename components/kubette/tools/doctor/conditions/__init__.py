@@ -1,7 +1,4 @@
-"""Pure: the doctor's table of conditions.
-
-Causes come before their effects. For example, a stopped machine comes before the failures that it causes.
-"""
+"""Pure: the doctor's table of conditions. Its order is that of the findings, with the foundations first."""
 
 import importlib
 
@@ -12,32 +9,9 @@ def rules_in(*modules: str) -> tuple[Condition, ...]:
     return rules_of(*(importlib.import_module(f"{__name__}.{name}") for name in modules))
 
 
-TABLE = rules_in(
-    "foreign_data",
-    "host",
-    "kubeadm",
-    "machines",
-    "kubelets",
-    "static_pods",
-    "api_configuration",
-    "certificates",
-    "etcd_members",
-    "etcd",
-    "restores",
-    "load_balancer",
-    "control_plane",
-    "failures",
-    "network",
-    "nodes",
-    "budgets",
-    "references",
-    "services",
-    "workloads",
-    "deletions",
-    "storage",
-    "scheduling",
-    "pods",
-    "programs",
-    "stated",
-    "caveats",
+TABLE = (
+    *rules_in("host", "kubeadm", "machines", "kubelets", "static_pods", "api_configuration", "certificates"),
+    *rules_in("etcd_members", "etcd", "restores", "load_balancer", "control_plane", "failures", "network", "nodes"),
+    *rules_in("budgets", "references", "services", "workloads", "deletions", "storage", "scheduling"),
+    *rules_in("pods", "programs", "caveats"),
 )

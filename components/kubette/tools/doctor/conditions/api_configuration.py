@@ -1,66 +1,39 @@
-"""Pure: the API server's configuration files and their effects: auditing, encryption at rest, OIDC and admission."""
+"""Pure: the API server's configuration files and their effects: auditing and encryption at rest."""
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 
-from kubette.tools.doctor import reading, settings
-from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
+from kubette.tools.doctor import parts, reading, settings
+from kubette.tools.doctor.facts import Facts, Machine, Need
 from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, WARNING, Seen, rule
-from kubette.tools.doctor.links import Component
+from kubette.tools.doctor.finding import CONTROL_PLANES, Seen
+from kubette.tools.doctor.parts import FILES
 
 _SERVER = "kube-apiserver"
-# Each flag that names a configuration file, and how the API server's errors speak of that file.
-_WORDS_BY_FLAG = {
-    "audit-policy-file": "audit policy",
-    "audit-webhook-config-file": "audit webhook",
-    "encryption-provider-config": "encryption (provider )?config",
-    "admission-control-config-file": "admission (plugin )?config|plugin config",
-    "authentication-config": "authentication config",
-    "authorization-config": "authorization ?config",
-    "authorization-policy-file": "reading policy file",
-    "authentication-token-webhook-config-file": "authentication webhook",
-    "authorization-webhook-config-file": "webhook authorizer",
-}
-_OIDC_FAILURE = "oidc authenticator: initializing plugin"
+# An error may speak of the file of such a flag only by its topic.
+_TOPIC = re.compile(r"(audit|encryption|admission|authentication|authorization)-(?=.*(config|policy))")
 
 
-@dataclass(frozen=True, slots=True)
-class Refusal:
-    """The API server of a machine has ended because of the file that a flag names."""
-
-    machine: Machine
-    flag: str
-    error: str
-
-
-def refusals(facts: Facts) -> Iterator[Refusal]:
-    for machine in facts.control_planes:
-        if not machine.has_ended(_SERVER):
-            continue
-        error = reading.last_error(machine.log(_SERVER))
-        # The file of --authorization-config names files itself, and no flag leads to those.
-        if "no such file" in error and "kubeConfigFile" not in error:
-            continue  # Other conditions tell a missing file from a missing volume.
-        for flag, words in _WORDS_BY_FLAG.items():
-            path = machine.flags(_SERVER).get(flag)
-            if path and (path in error or re.search(words, error, re.IGNORECASE)):
-                yield Refusal(machine, flag, error)
+@FILES.error("component-config-invalid", "the API server refuses one of its configuration files", CONTROL_PLANES)
+def invalid(_: Facts, machine: Machine) -> Iterator[Seen]:
+    error = reading.last_error(machine.log(_SERVER)) if machine.has_ended(_SERVER) else ""
+    # The file of --authorization-config names files itself, and no flag leads to those.
+    if "no such file" in error and "kubeConfigFile" not in error:
+        return  # Other conditions tell a missing file from a missing volume.
+    for flag, path in machine.flags(_SERVER).items():
+        topic = _TOPIC.match(flag)
+        if topic and path and (path in error or re.search(rf"(?i){topic[1]}.{{0,12}}{topic[2]}", error)):
+            why = f"{_SERVER} exits at each start, because it refuses the file of --{flag}"
+            remedy = f"correct {path}; the next start reads it again"
+            yield Seen(machine.name, error, why, remedy, explains=parts.spoilt_by(_SERVER))
 
 
-@rule("component-config-invalid", ERROR, "the API server refuses one of its configuration files", refusals)
-def invalid(_: Facts, refusal: Refusal) -> Iterator[Seen]:
-    path = refusal.machine.flags(_SERVER)[refusal.flag]
-    why = f"{_SERVER} exits at each start, because it refuses the file of --{refusal.flag}"
-    remedy = f"correct {path}; the next start reads it again"
-    yield Seen(refusal.machine.name, refusal.error, why, remedy, about=(Component(_SERVER),))
-
-
-@rule("audit-without-effect", WARNING, "auditing is set up, but no log is kept", CONTROL_PLANES)
+@FILES.warning("audit-without-effect", "auditing is set up, but no log is kept", CONTROL_PLANES)
 def audit_without_effect(_: Facts, machine: Machine) -> Iterator[Seen]:
     flags = machine.flags(_SERVER)
-    has_backend = flags.get("audit-log-path") or flags.get("audit-webhook-config-file")
+    path = flags.get("audit-log-path", "")
+    pod = manifest.pod if (manifest := machine.manifest(_SERVER)) and not manifest.error else None
+    has_backend = path or flags.get("audit-webhook-config-file")
     remedy = f"correct {machine.file_to_edit(_SERVER, '--audit-')}"
     if flags.get("audit-policy-file") and not has_backend:
         why = "no event is recorded without --audit-log-path or --audit-webhook-config-file"
@@ -68,40 +41,31 @@ def audit_without_effect(_: Facts, machine: Machine) -> Iterator[Seen]:
     elif has_backend and not flags.get("audit-policy-file"):
         what = "No audit policy file provided, no events will be recorded"
         yield Seen(machine.name, what, f"{_SERVER} has no --audit-policy-file", remedy)
-    elif _is_lost_with_container(machine, flags.get("audit-log-path", "")):
+    elif path.startswith("/") and not path.startswith("/dev/") and pod and pod.volume_at(path) is None:
         why = "no volume is mounted there, so the log stays inside the container and is lost at its next start"
-        yield Seen(machine.name, f"{_SERVER}: --audit-log-path={flags['audit-log-path']}", why, remedy)
+        yield Seen(machine.name, f"{_SERVER}: --audit-log-path={path}", why, remedy)
 
 
-def _is_lost_with_container(machine: Machine, path: str) -> bool:
-    manifest = machine.manifest(_SERVER)
-    if manifest is None or manifest.error or not path.startswith("/") or path.startswith("/dev/"):
-        return False
-    return manifest.pod.volume_at(path) is None
+@FILES.error("objects-undecryptable", "an API server lacks the key of objects in etcd", CONTROL_PLANES)
+def undecryptable(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    errors = [probe.detail for probe in facts.failed(Need.LIST, machine.name)]
+    errors += reversed(reading.recent(facts, machine.log(_SERVER))) if facts.objects is None else ()
+    path = machine.flags(_SERVER).get("encryption-provider-config")
+    # Any server may have given a response through the endpoint. It counts for those that cannot have done better.
+    if not path or len(set(map(settings.encryption, facts.control_planes))) == 1:
+        errors += [facts.api_error, *(probe.detail for probe in facts.failed(Need.LIST))]
+    told = next((error for error in errors if classify(error) is Failure.UNDECRYPTABLE), "")
+    if not told or _SERVER not in machine.commands:
+        return
+    why = f"objects in etcd are encrypted, and {_SERVER} has no --encryption-provider-config"
+    remedy = f"correct {machine.file_to_edit(_SERVER, '')}"
+    if path:
+        why = f"objects in etcd were written with a provider or a key that {path} does not have"
+        remedy = f"add the old key, or the provider identity, after the first one in {path}; restart {_SERVER}"
+    yield Seen(machine.name, reading.last_error([told]) or told, why, remedy, explains=parts.spoilt_by(_SERVER))
 
 
-@rule("objects-undecryptable", ERROR, "the API server lacks the key of objects in etcd")
-def undecryptable(facts: Facts) -> Iterator[Seen]:
-    details = [probe.detail for probe in facts.tried(Need.LIST, Outcome.FAILED)]
-    errors = [error for error in (facts.api_error, *details) if error]
-    if not errors:
-        return  # An old line of the log proves nothing once everything can be listed again.
-    for machine in facts.control_planes:
-        lines = (*errors, *reversed(machine.log(_SERVER)))
-        told = next((line for line in lines if classify(line) is Failure.UNDECRYPTABLE), "")
-        if not told:
-            continue
-        path = machine.flags(_SERVER).get("encryption-provider-config")
-        if path:
-            why = f"objects in etcd were written with a provider or a key that {path} does not have"
-            remedy = f"add the old key, or the provider identity, after the first one in {path}; restart {_SERVER}"
-        else:
-            why = f"objects in etcd are encrypted, and {_SERVER} has no --encryption-provider-config"
-            remedy = f"correct {machine.file_to_edit(_SERVER, '')}"
-        yield Seen(machine.name, reading.last_error([told]) or told, why, remedy)
-
-
-@rule("encryption-without-effect", WARNING, "encryption at rest is set up, but not used", CONTROL_PLANES)
+@FILES.warning("encryption-without-effect", "encryption at rest is set up, but not used", CONTROL_PLANES)
 def identity_first(_: Facts, machine: Machine) -> Iterator[Seen]:
     path = machine.flags(_SERVER).get("encryption-provider-config", "")
     for entry in settings.mappings_in(settings.in_file(machine, path).get("resources")):
@@ -112,14 +76,3 @@ def identity_first(_: Facts, machine: Machine) -> Iterator[Seen]:
         why = "the first provider writes, and identity does not encrypt"
         remedy = f"to encrypt, put identity last in {path}, restart {_SERVER}, and write the objects again"
         yield Seen(machine.name, f"{names} are stored in the clear", why, remedy)
-
-
-@rule("oidc-provider-unreachable", ERROR, "the API server cannot reach an OIDC issuer", CONTROL_PLANES)
-def oidc_unreachable(facts: Facts, machine: Machine) -> Iterator[Seen]:
-    flags = machine.flags(_SERVER)
-    told = [line for line in reading.recent(facts, machine.log(_SERVER)) if _OIDC_FAILURE in line]
-    if told and ("oidc-issuer-url" in flags or "authentication-config" in flags):
-        path = flags.get("authentication-config") or machine.file_to_edit(_SERVER, "--oidc-")
-        why = "the API server cannot read the issuer's discovery document, so it refuses all of its tokens"
-        remedy = f"compare the issuer's URL and CA in {path} with ISSUER/.well-known/openid-configuration"
-        yield Seen(machine.name, (reading.last_error(told) or told[-1]).removesuffix('"'), why, remedy)

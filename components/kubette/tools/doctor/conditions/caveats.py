@@ -6,14 +6,15 @@ from kubette.api import caveats
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.tools.doctor.facts import Facts, Machine
-from kubette.tools.doctor.finding import NOTE, POWERED, Seen, rule
+from kubette.tools.doctor.finding import POWERED, Seen
+from kubette.tools.doctor.parts import FILES, OBJECTS
 
 _WHY = "this works here, and may fail on a real cluster"
 _REMEDY = "look the reason up in docs/production.md before you rely on this"
 _STAND_IN_REMEDY = "new pods run the real image once it is loaded or can be pulled; see kubette load --help"
 
 
-@rule("stand-in-image", NOTE, "a pod runs a stand-in instead of its real image", POWERED)
+@FILES.note("stand-in-image", "a pod runs a stand-in instead of its real image", POWERED)
 def running(_: Facts, machine: Machine) -> Iterator[Seen]:
     for container in machine.containers:
         if container.stand_in and container.state == "CONTAINER_RUNNING":
@@ -25,7 +26,7 @@ def recorded(facts: Facts) -> list[caveats.Caveat]:
     return [caveats.of_event(event) for event in facts.all(resources.EVENTS) if caveats.LABEL in meta.labels(event)]
 
 
-@rule("caveat", NOTE, "something works here that may fail in production")
+@OBJECTS.note("caveat", "something works here that may fail in production")
 def _recorded(facts: Facts) -> Iterator[Seen]:
     noted = {(caveats.Reason.STAND_IN.value, seen.where) for seen in running(facts)}
     for caveat in caveats.merged(one for one in recorded(facts) if (one.reason, one.object) not in noted):

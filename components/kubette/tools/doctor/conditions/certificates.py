@@ -1,44 +1,40 @@
 """Pure: finds certificates, keys and kubeconfigs that have expired, do not match or have the wrong permissions.
 
-Most remedies here overwrite a file, so most conditions ask `evidence` whether anything fails.
+Files alone often mislead. A guide may be half done, or a user may have set things up in a way that no rule knows. So
+most mismatches are faults only when something is seen to fail.
 """
 
-import functools
+import itertools
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from kubette.apimachinery import timestamps
-from kubette.client import resources
-from kubette.stdx import ip_family
-from kubette.tools.doctor import commands, etcd_view, evidence, failures, links, reading, remedies, settings
-from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need, Outcome
+from kubette.program_options.definitions import command_lines
+from kubette.tools.doctor import commands, evidence, failures, parts, reading, remedies, settings
+from kubette.tools.doctor.evidence import Proof
+from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need
 from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, rule
-from kubette.tools.doctor.links import Address, FilePath, link
+from kubette.tools.doctor.finding import CONTROL_PLANES, MACHINES, POWERED, Remedy, Seen
+from kubette.tools.doctor.parts import FILES, KUBECONFIGS
 from kubette.tools.doctor.probes import targets
+from kubette.tools.doctor.settings import KUBELET_CLIENT, KUBELET_KUBECONFIG, ROOT_KUBECONFIG
 
-SOON_S = 30 * 86400.0  # kubeadm's certificates live a year; a month is time enough to notice
 _PRIVATE = re.compile(
     r"\.key$|/pki/kubelet-client-.*\.pem$|^/etc/kubernetes/[^/]+\.conf$|\.kubeconfig$|/var/lib/(kubelet|kube-proxy)/"
     r"kubeconfig$"
 )
 # Maps each certificate to the CA that must have signed it, in the layouts of kubeadm and of the Hard Way.
+# `_TRUST` finds the others by their flags.
 _SIGNERS = {
-    "/var/lib/kubelet/pki/kubelet-client-current.pem": "/etc/kubernetes/pki/ca.crt",
+    KUBELET_CLIENT: "/etc/kubernetes/pki/ca.crt",
     "/etc/kubernetes/pki/apiserver.crt": "/etc/kubernetes/pki/ca.crt",
-    "/etc/kubernetes/pki/apiserver-kubelet-client.crt": "/etc/kubernetes/pki/ca.crt",
-    "/etc/kubernetes/pki/apiserver-etcd-client.crt": "/etc/kubernetes/pki/etcd/ca.crt",
-    "/etc/kubernetes/pki/etcd/server.crt": "/etc/kubernetes/pki/etcd/ca.crt",
     "/etc/kubernetes/pki/etcd/peer.crt": "/etc/kubernetes/pki/etcd/ca.crt",
     "/etc/kubernetes/pki/etcd/healthcheck-client.crt": "/etc/kubernetes/pki/etcd/ca.crt",
     "/etc/kubernetes/pki/front-proxy-client.crt": "/etc/kubernetes/pki/front-proxy-ca.crt",
-    "/etc/etcd/etcd-server.crt": "/etc/etcd/ca.crt",
-    "/var/lib/kubernetes/etcd-client.crt": "/var/lib/kubernetes/etcd-ca.crt",
     "/var/lib/kubernetes/kube-api-server.crt": "/var/lib/kubernetes/ca.crt",
     "/var/lib/kubelet/kubelet.crt": "/var/lib/kubelet/ca.crt",
 }
-_KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 _KUBELET_SERVING = "/var/lib/kubelet/pki/kubelet.crt"
 _WRONG_NAME = re.compile(r"x509: .*(?:, not|certificate for|wanted to match) ([\w.:-]+)")
 _AUTHORITIES = ("/etc/kubernetes/pki/ca.crt", "/var/lib/kubernetes/ca.crt", "/var/lib/kubelet/ca.crt")
@@ -48,39 +44,11 @@ _TRUST = (
     ("etcd", "cert-file", "kube-apiserver", "etcd-cafile"),
     ("kube-apiserver", "kubelet-client-certificate", "kube-apiserver", "client-ca-file"),
 )
-_PAIRS = (
-    ("tls-cert-file", "tls-private-key-file"),
-    ("etcd-certfile", "etcd-keyfile"),
-    ("cert-file", "key-file"),
-    ("peer-cert-file", "peer-key-file"),
-)
-
-
-def _by_path(machine: Machine) -> dict[str, Certificate]:
-    return {certificate.path: certificate for certificate in machine.certificates}
-
-
-def _inspection(path: str) -> str:
-    file, _, part = path.partition(" (")
-    return f"compare {file} with a kubeconfig that works" if part else commands.certificate(file)
-
-
-def _by_hand(certificate: Certificate) -> str:
-    if certificate.is_ca:
-        return f"a new CA must reach everything that trusts this one; {_inspection(certificate.path)}"
-    if certificate.path == _KUBELET_SERVING:
-        return "the kubelet signs a new one when it starts without this file and its key"
-    if certificate.path.startswith(settings.ROOT_KUBECONFIG):
-        return "renew the kubeconfig from which this one was copied, and then run kubette doctor again"
-    return "sign a new one with the CA, and restart what uses it"
-
-
-def _renewal(facts: Facts, machine: Machine, path: str) -> Remedy | None:
-    if path in (_KUBELET_CLIENT, f"{settings.KUBELET_KUBECONFIG} (client certificate)"):
-        return remedies.sign_own_kubelet(facts, machine) or remedies.sign_worker_kubelet(facts, machine)
-    if path == f"{settings.ROOT_KUBECONFIG} (client certificate)":
-        return remedies.copy_admin_kubeconfig(facts, machine)
-    return remedies.renew_certificates(facts, machine, path)
+_TOKEN_SIGNERS = {
+    "kube-apiserver": "service-account-signing-key-file",
+    "kube-controller-manager": "service-account-private-key-file",
+}
+_KEY_FLAGS = {"tls-cert-file": "tls-private-key-file", "etcd-certfile": "etcd-keyfile", "cert-file": "key-file"}
 
 
 def _in_use(machine: Machine) -> Iterator[Certificate]:
@@ -97,65 +65,56 @@ def _in_use(machine: Machine) -> Iterator[Certificate]:
 
 
 def _is_the_kubelets(path: str) -> bool:
-    return path.startswith(("/var/lib/kubelet/pki/", "/etc/kubernetes/kubelet.conf"))
+    return path.startswith(("/var/lib/kubelet/pki/", KUBELET_KUBECONFIG))
 
 
-def _proof(facts: Facts, machine: Machine, path: str, pattern: str = evidence.UNTRUSTED) -> str | None:
+def _error(facts: Facts, machine: Machine, path: str, pattern: str = evidence.UNTRUSTED) -> str | None:
     """Return an error that a wrong certificate at this path would cause. A probe that has used it has the last word."""
-    kubeconfig = "/etc/kubernetes/kubelet.conf" if path == _KUBELET_CLIENT else path.partition(" (")[0]
+    kubeconfig = KUBELET_KUBECONFIG if path == KUBELET_CLIENT else path.partition(" (")[0]
     if kubeconfig in settings.working_kubeconfigs(facts, machine):
         return None
-    if refusal := _refusal(facts, machine, kubeconfig, pattern):
-        return refusal
     if path.startswith("/var/lib/kubelet/kubelet.") and facts.works(Need.LOGS, machine.name):
         return None
     if path == _KUBELET_SERVING and "x509" in pattern:
         # Only an API server that verifies kubelets can object to this one.
-        failed = facts.tried(Need.LOGS, Outcome.FAILED, machine.name)
+        failed = facts.failed(Need.LOGS, machine.name)
         return next((each.detail for each in failed if each.failure in failures.OF_CERTIFICATE), None)
     return evidence.failure(facts, machine, pattern)
 
 
-def _merged(find: Callable[[Facts], Iterator[Seen]]) -> Callable[[Facts], Iterator[Seen]]:
-    """Make one case of those that the same commands cure. kubeadm's eleven certificates all end on the same day."""
-
-    @functools.wraps(find)
-    def merged(facts: Facts) -> Iterator[Seen]:
-        groups = reading.grouped(find(facts), lambda seen: seen.remedy if isinstance(seen.remedy, Remedy) else seen)
-        for first, *others in groups.values():
-            about = sum((each.about for each in others), first.about)
-            files = [topic.path for topic in dict.fromkeys(about) if isinstance(topic, FilePath)]
-            more = f"; the same goes for {', '.join(files[1:])}" if files[1:] else ""
-            yield replace(first, why=first.why + more, about=about)
-
-    return merged
+def _by_hand(machine: Machine, proof: Proof) -> str:
+    if (certificate := machine.certificate(proof.thing)) and certificate.is_ca:
+        return "a new CA must reach everything that trusts this one"
+    if proof.thing == _KUBELET_SERVING:
+        return "the kubelet signs a new one when it starts without this file and its key"
+    if proof.thing.startswith(ROOT_KUBECONFIG):
+        return "renew the kubeconfig from which this one was copied, and then run kubette doctor again"
+    return "sign a new one with the CA, and restart what uses it"
 
 
-@rule("certificate-expired", ERROR, "a certificate has expired")
-@_merged
-def expired(facts: Facts) -> Iterator[Seen]:
-    """Report expired certificates that are in use. The cluster's clock proves that their next handshake fails."""
-    for machine in facts.machines:
-        for certificate in _in_use(machine):
-            if certificate.not_after <= facts.now:
-                limit = f"after {timestamps.format_time(certificate.not_after)}"
-                why = f"{certificate.subject} has expired"
-            elif certificate.not_before > facts.now + 60:
-                limit = f"before {timestamps.format_time(certificate.not_before)}"
-                why = f"{certificate.subject} begins in the future"
-            else:
-                yield from _expired_authorities(facts, machine, certificate)
-                continue
-            now = timestamps.format_time(facts.now)
-            what = f"x509: certificate has expired or is not yet valid: current time {now} is {limit}"
-            remedy = _renewal(facts, machine, certificate.path) or _by_hand(certificate)
-            about = links.of_file(machine, certificate.path)
-            seen = Seen(machine.name, f"{certificate.path}: {what}", why, remedy, about=about)
-            # The remedy for a kubelet replaces its files, and by default nobody verifies its serving certificate.
-            if _is_the_kubelets(certificate.path):
-                proof = _proof(facts, machine, certificate.path, f"{evidence.UNTRUSTED}|expired|bootstrap")
-                seen = evidence.weighed(seen, proof)
-            yield seen
+def _by_renewal(facts: Facts, machine: Machine, proofs: Sequence[Proof]) -> Iterator[tuple[Seen, Sequence[Proof]]]:
+    """Make one case of the certificates that kubeadm can renew, because they all end on the same day."""
+    together = [proof for proof in proofs if remedies.renew_certificates(facts, machine, [proof])]
+    for alike in filter(None, (together, *([proof] for proof in proofs if proof not in together))):
+        first, *others = alike
+        more = f"; the same goes for {', '.join(each.thing for each in others)}" if others else ""
+        remedy = remedies.renew_certificates(facts, machine, alike) or _by_hand(machine, first)
+        yield Seen(machine.name, f"{first.thing}: {first.observation}", f"peers then reject it{more}", remedy), alike
+
+
+@FILES.error("certificate-expired", "a certificate has expired", MACHINES)
+def expired(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    proofs = list(filter(None, (evidence.invalid_date(facts, each) for each in _in_use(machine))))
+    for seen, alike in _by_renewal(facts, machine, proofs):
+        proof = alike[0]
+        own = remedies.copy_admin_kubeconfig(facts, machine, proof) or remedies.sign_own_kubelet(facts, machine, proof)
+        remedy = own or remedies.sign_worker_kubelet(facts, machine, proof) or seen.remedy
+        seen = replace(seen, remedy=remedy, explains=parts.reading(machine, *(each.thing for each in alike)))
+        # A kubelet may use another of its certificates, and by default nobody verifies the one that it serves with.
+        error = _error(facts, machine, proof.thing, f"{evidence.UNTRUSTED}|expired|bootstrap")
+        yield evidence.weighed(seen, error) if _is_the_kubelets(proof.thing) else seen
+    for bundle in _in_use(machine):
+        yield from _expired_authorities(facts, machine, bundle) if bundle.not_after > facts.now else ()
 
 
 def _expired_authorities(facts: Facts, machine: Machine, bundle: Certificate) -> Iterator[Seen]:
@@ -169,44 +128,30 @@ def _expired_authorities(facts: Facts, machine: Machine, bundle: Certificate) ->
         why = "whatever that CA has signed is refused"
         signed = [each.path for each in _in_use(machine) if each.signer_key == authority.key and not each.is_ca]
         remedy = "sign those certificates with a CA that is valid, or renew this CA with its own key"
-        seen = Seen(machine.name, what, why, remedy, about=links.of_file(machine, bundle.path))
+        seen = Seen(machine.name, what, why, remedy, explains=parts.reading(machine, bundle.path))
         if signed:
             yield replace(seen, why=f"{why}, such as {', '.join(signed)}")
-        elif proof := evidence.failure(facts, machine, f"x509: .* is after {end}"):
-            yield evidence.weighed(seen, proof)
+        elif error := evidence.failure(facts, machine, f"x509: .* is after {end}"):
+            yield evidence.weighed(seen, error)
 
 
-@rule("certificate-expiring", WARNING, "a certificate expires soon")
-@_merged
-def expiring(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.machines:
-        for certificate in _in_use(machine):
-            left = certificate.not_after - facts.now
-            if 0 < left < min(SOON_S, (certificate.not_after - certificate.not_before) / 3):
-                what = f"{certificate.path} expires {timestamps.format_time(certificate.not_after)}"
-                why = f"it expires in {int(left // 86400)} days, and is then rejected"
-                if not _is_the_kubelets(certificate.path):
-                    renewal = remedies.renew_certificates(facts, machine, certificate.path)
-                    about = (FilePath(certificate.path),)  # It still works, so it explains no component's failure.
-                    yield Seen(machine.name, what, why, renewal or _by_hand(certificate), about=about)
-                elif certificate.path != _KUBELET_SERVING:
-                    remedy = "the kubelet should renew it by itself: kubectl get csr; journalctl -u kubelet -n 20"
-                    yield Seen(machine.name, what, why, remedy)
+@FILES.warning("certificate-expiring", "a certificate expires soon", MACHINES)
+def expiring(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    ending = (evidence.near_end(facts, each) for each in _in_use(machine) if each.path != _KUBELET_SERVING)
+    for seen, (proof, *_) in _by_renewal(facts, machine, list(filter(None, ending))):
+        rotation = "the kubelet should renew it by itself: kubectl get csr; journalctl -u kubelet -n 20"
+        yield replace(seen, remedy=rotation) if _is_the_kubelets(proof.thing) else seen
 
 
-@rule("certificate-not-loaded", ERROR, "a component was not restarted after a renewal", POWERED)
+@KUBECONFIGS.error("certificate-not-loaded", "a component was not restarted after a renewal", POWERED)
 def not_restarted(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report components that are refused although their files are good. They have read them before a renewal."""
-    names = [name for name in ("kube-controller-manager", "kube-scheduler") if _is_stale(facts, machine, name)]
-    effects = [link("leader-lost", "controller-behind", at=(name,)) for name in names]
-    is_refused = any(each.failure is Failure.UNAUTHORIZED for each in facts.tried(Need.LOGS, Outcome.FAILED))
-    if names and is_refused:  # The API server's certificate for kubelets was renewed at the same time.
-        names.append("kube-apiserver")
-        effects.append(link("logs-unavailable", about=Failure.UNAUTHORIZED))
-    if names:
+    if names := [name for name in parts.OF_LEADER if _is_stale(facts, machine, name)]:
+        if any(each.failure is Failure.UNAUTHORIZED for each in facts.failed(Need.LOGS)):
+            names.append("kube-apiserver")  # Its certificate for kubelets was renewed at the same time.
         why = "the running process is refused, although its kubeconfig on disk works"
         remedy = remedies.restart_components(machine, names) or "restart them"
-        yield Seen(machine.name, f"{', '.join(names)}: Unauthorized", why, remedy, effects=tuple(effects))
+        yield Seen(machine.name, f"{', '.join(names)}: Unauthorized", why, remedy, explains=parts.spoilt_by(*names))
 
 
 def _is_stale(facts: Facts, machine: Machine, component: str) -> bool:
@@ -219,32 +164,29 @@ def _is_stale(facts: Facts, machine: Machine, component: str) -> bool:
     return is_for_lease and machine.runs(component) and kubeconfig in settings.working_kubeconfigs(facts, machine)
 
 
-@rule("certificate-signer-wrong", ERROR, "a certificate is signed by a CA that its peers do not trust", MACHINES)
+@FILES.error("certificate-signer-wrong", "a certificate is signed by a CA that its peers do not trust", MACHINES)
 def wrong_signer(facts: Facts, machine: Machine) -> Iterator[Seen]:
-    known = _by_path(machine)
     for path, authority in _SIGNERS.items():
-        if _is_foreign(path, authority, known):
+        if certificate := _foreign(machine, path, authority):
             what = f"{path}: x509: certificate signed by unknown authority"
-            why = f"it was signed by {known[path].signer or known[path].issuer}, and not by {authority}"
-            remedy = f"find out which of the two was replaced: {_inspection(path)}; {_inspection(authority)}"
-            signing = remedies.sign_worker_kubelet(facts, machine) if path == _KUBELET_CLIENT else None
-            seen = Seen(machine.name, what, why, signing or remedy, about=links.of_file(machine, path))
-            yield evidence.weighed(seen, _proof(facts, machine, path))
+            why = f"it was signed by {certificate.issuer}, and not by {authority}"
+            look = f"find out which of the two was replaced: {'; '.join(map(commands.certificate, (path, authority)))}"
+            proof = evidence.refusal(facts, machine, KUBELET_KUBECONFIG, Failure.UNAUTHORIZED)
+            cure = remedies.sign_worker_kubelet(facts, machine, proof) if proof and proof.thing == path else None
+            seen = Seen(machine.name, what, why, cure or look, explains=parts.reading(machine, path, authority))
+            yield evidence.weighed(seen, _error(facts, machine, path))
 
 
-def _is_foreign(path: str, authority: str, known: dict[str, Certificate]) -> bool:
-    """Return whether another CA has signed a certificate. This compares keys, because a CA may be in several files."""
-    return path in known and authority in known and _signer_key(known[path], known) not in known[authority].all_keys
+def _foreign(machine: Machine, path: str, authority: str) -> Certificate | None:
+    """Return a certificate if another CA has signed it. This compares keys, because a CA may be in several files."""
+    leaf = machine.certificate(path)
+    trusted = machine.certificate(authority)
+    return leaf if leaf and trusted and leaf.signer_key not in trusted.all_keys else None
 
 
-def _signer_key(leaf: Certificate, known: dict[str, Certificate]) -> str:
-    return leaf.signer_key or (known[leaf.signer].key if leaf.signer in known else "")
-
-
-@rule("certificate-not-trusted", ERROR, "a flag names a certificate that the peer does not trust", CONTROL_PLANES)
+@FILES.error("certificate-not-trusted", "a flag names a certificate that the peer does not trust", CONTROL_PLANES)
 def trust(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report certificates that the peer's CA has not signed. They are found by flags, whatever their file names."""
-    known = _by_path(machine)
     for component, flag, judge, judge_flag in _TRUST:
         # The files may mislead, because of an intermediate CA or because the kubelets have a CA of their own.
         need = Need.WRITE if "etcd" in (component, judge) else Need.LOGS
@@ -252,84 +194,72 @@ def trust(facts: Facts, machine: Machine) -> Iterator[Seen]:
             continue
         path = machine.flags(component).get(flag, "")
         authority = machine.flags(judge).get(judge_flag, "")
-        if _is_foreign(path, authority, known):
+        if _foreign(machine, path, authority):
             what = f"{component}: --{flag}={path}"
             why = f"this certificate was not signed by the CA of {judge} --{judge_flag}={authority}"
             remedy = f"correct one of these flags; the first is in {machine.file_to_edit(component, path)}"
-            yield Seen(machine.name, what, why, remedy, about=links.of_file(machine, path))
+            yield Seen(machine.name, what, why, remedy, explains=parts.spoilt_by("kube-apiserver"))
 
 
-@rule("certificate-key-mismatch", ERROR, "a certificate and its private key do not belong together", MACHINES)
+@FILES.error("certificate-key-mismatch", "a certificate and its private key do not belong together", MACHINES)
 def key_mismatch(facts: Facts, machine: Machine) -> Iterator[Seen]:
-    known = _by_path(machine)
+    known = {certificate.path: certificate for certificate in machine.certificates}
     pairs = {(path, path.removesuffix(".crt") + ".key") for path in known if path.endswith(".crt")}
     pairs |= {(path, path.replace("certificate)", "key)")) for path in known if path.endswith("certificate)")}
     for component in ("etcd", "kube-apiserver"):
         flags = machine.flags(component)
-        pairs |= {(flags.get(certificate, ""), flags.get(key, "")) for certificate, key in _PAIRS}
+        for prefix, (certificate, key) in itertools.product(("", "peer-"), _KEY_FLAGS.items()):
+            pairs.add((flags.get(prefix + certificate, ""), flags.get(prefix + key, "")))
     for certificate, key in sorted(pairs):
-        if certificate in known and machine.keys.get(key) and machine.keys[key] not in known[certificate].all_keys:
+        if certificate in known and machine.key(key) and machine.key(key) not in known[certificate].all_keys:
             what = f"{certificate}, {key}: tls: private key does not match public key"
             why = "the certificate and the key belong to different key pairs"
-            remedy = f"put back the one that was replaced, or sign a new pair; {_inspection(certificate)}"
-            seen = Seen(machine.name, what, why, remedy, about=links.of_file(machine, certificate))
-            proof = _proof(facts, machine, certificate, r"(?i)private key|key.values.mismatch")
-            yield evidence.weighed(seen, proof)
+            remedy = "find out which of the two was replaced"
+            seen = Seen(machine.name, what, why, remedy, explains=parts.reading(machine, certificate))
+            yield evidence.weighed(seen, _error(facts, machine, certificate, r"(?i)private key|key.values.mismatch"))
 
 
-@rule("service-account-key-mismatch", ERROR, "tokens are signed with a key that is not accepted", CONTROL_PLANES)
+@FILES.error("service-account-key-mismatch", "tokens are signed with a key that is not accepted", CONTROL_PLANES)
 def service_account_key(facts: Facts, machine: Machine) -> Iterator[Seen]:
-    known = dict(machine.keys) | {c.path: c.key for c in machine.certificates if c.path not in machine.keys}
+    known: dict[str, tuple[str, ...]] = {**{c.path: (c.key,) for c in machine.certificates}, **machine.keys}
     # During a rotation the flag is repeated, or its file has several keys.
-    files = machine.flag_values("kube-apiserver", "service-account-key-file")
-    if not files or not all(map(known.get, files)):
+    files = command_lines.all_values(machine.commands.get("kube-apiserver", ())).get("service-account-key-file")
+    if not files or not all(path in known and all(known[path]) for path in files):
         return
-    accepted = {key for path in files for key in machine.key_bundles.get(path, (known[path],))}
-    for who, flag in (
-        ("kube-apiserver", "service-account-signing-key-file"),
-        ("kube-controller-manager", "service-account-private-key-file"),
-    ):
+    accepted = {key for path in files for key in known[path]}
+    for who, flag in _TOKEN_SIGNERS.items():
         signing = machine.flags(who).get(flag, "")
-        if known.get(signing) and known[signing] not in accepted:
+        if machine.key(signing) and machine.key(signing) not in accepted:
             what = f"{' or '.join(files)} is not the public key of {signing}"
             why = f"tokens that {who} signs are refused: Unauthorized"
             remedy = f"give kube-apiserver the public key of {signing} as another --service-account-key-file"
-            proof = evidence.failure(facts, machine, "Unauthorized|invalid bearer token")
-            yield evidence.weighed(Seen(machine.name, what, why, remedy), proof)
+            seen = Seen(machine.name, what, why, remedy, explains=(parts.API,))
+            yield evidence.weighed(seen, evidence.failure(facts, machine, "Unauthorized|invalid bearer token"))
 
 
-@rule("apiserver-certificate-names", ERROR, "kube-apiserver's certificate lacks an address in use", CONTROL_PLANES)
+@FILES.error("apiserver-certificate-names", "kube-apiserver's certificate lacks an address in use", CONTROL_PLANES)
 def serving_names(facts: Facts, machine: Machine) -> Iterator[Seen]:
-    path = machine.flags("kube-apiserver").get("tls-cert-file", "")
-    certificate = machine.certificate(path)
+    certificate = machine.certificate(machine.flags("kube-apiserver").get("tls-cert-file", ""))
     if certificate is None:
         return
-    # Another control plane's own address need not be in this one's certificate.
-    others = [other for other in facts.control_planes if other is not machine]
-    foreign = {name for one in others for name in (one.name, one.node_name, one.address, settings.api_address(one))}
     refused = _refused_names(facts)
-    missing = [name for name in refused if name not in certificate.names and name not in foreign]
-    if missing:
-        why = f"{path} lacks {', '.join(missing)} among its SANs, so clients that connect there refuse the server"
-        remedy = remedies.add_serving_names(facts, machine, certificate, missing)
+    if proofs := list(filter(None, (evidence.missing_name(facts, machine, certificate, name) for name in refused))):
+        missing = [proof.observation for proof in proofs]
+        why = f"{certificate.path} lacks {', '.join(missing)} among its SANs, so clients that connect there refuse it"
         by_hand = f"sign a new one that also keeps all its present names: {', '.join(certificate.names)}"
-        effects = [link("kubeconfig-server-wrong", about=Address(name)) for name in missing]
-        effects.append(link("list-failed", about=Failure.WRONG_NAME))
-        if settings.field(facts.find(resources.SERVICES, "default/kubernetes"), "spec", "clusterIP") in missing:
-            effects.append(link("dns-down", about=links.DNS))
-            effects.append(link("pod-not-ready", at=links.addon_places(facts, links.DNS)))
-        yield Seen(machine.name, refused[missing[0]], why, remedy or by_hand, effects=tuple(effects))
+        remedy = remedies.add_serving_names(facts, machine, proofs) or by_hand
+        yield Seen(machine.name, refused[missing[0]], why, remedy, explains=(parts.API,))
 
 
 def _refused_names(facts: Facts) -> dict[str, str]:
     """Return each name that one of the cluster's own clients has missed in the server's certificate, with its error."""
     # The metrics API is a client too, and passes its own errors on.
-    of_metrics = [probe for probe in facts.tried(Need.LIST, Outcome.FAILED) if probe.detail.endswith(" kubernetes")]
-    found = (_WRONG_NAME.search(probe.detail) for probe in (*facts.tried(Need.CLIENT, Outcome.FAILED), *of_metrics))
+    of_metrics = [probe for probe in facts.failed(Need.LIST) if probe.detail.endswith(" kubernetes")]
+    found = (_WRONG_NAME.search(probe.detail) for probe in (*facts.failed(Need.CLIENT), *of_metrics))
     return {each[1]: each[0] for each in found if each}
 
 
-@rule("key-permissions", WARNING, "others can read a private key or a kubeconfig", MACHINES)
+@FILES.warning("key-permissions", "others can read a private key or a kubeconfig", MACHINES)
 def permissions(_: Facts, machine: Machine) -> Iterator[Seen]:
     # A component that is not root may read its key through the file's group.
     forbidden = 0o007 if settings.has_other_users(machine) else 0o077
@@ -340,82 +270,55 @@ def permissions(_: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, what, "whoever reads this private key can act in its name", remedy)
 
 
-def _refusal(facts: Facts, machine: Machine, path: str, pattern: str) -> str | None:
-    probe = evidence.of_kubeconfig(facts, machine, path)
-    return probe.detail if probe and probe.outcome is Outcome.FAILED and re.search(pattern, probe.detail) else None
+def _refused(facts: Facts, *kinds: Failure) -> Iterator[tuple[Machine, Proof]]:
+    """Yield the kubeconfigs with which a request fails in one of these ways."""
+    for machine in facts.powered:
+        proofs = (evidence.refusal(facts, machine, path, *kinds) for path in targets.kubeconfigs(machine))
+        yield from ((machine, proof) for proof in proofs if proof)
 
 
-@rule("kubeconfig-server-wrong", ERROR, "a kubeconfig points to a server or port where no API server is")
+def _of_kubeconfig(machine: Machine, proof: Proof, why: str, cure: Remedy | None) -> Seen:
+    remedy = cure or f"compare {proof.thing} with a kubeconfig that works"
+    explains = parts.reading(machine, proof.thing)
+    return Seen(machine.name, f"{proof.thing}: {proof.observation}", why, remedy, explains=explains)
+
+
+@KUBECONFIGS.error("kubeconfig-server-wrong", "a kubeconfig points to a server or port where no API server is")
 def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
-    """Report a server that is none of the known ones and does not respond. A DNS name or a virtual IP may work."""
-    known = {facts.endpoint, *(ip_family.host_port(settings.api_address(m), m.api_port) for m in facts.control_planes)}
-    for machine in facts.machines:
-        loopbacks = ("127.0.0.1", "::1", "localhost") if machine.is_control_plane else ()
-        allowed = known | {ip_family.host_port(host, machine.api_port) for host in loopbacks}
-        for path in sorted(set(targets.kubeconfigs(machine)) - settings.working_kubeconfigs(facts, machine)):
-            server = settings.server(machine, path)
-            if not server or server.rstrip("/").removeprefix("https://") in allowed:
-                continue
+    known = {f"https://{facts.endpoint}", *map(settings.own_server, facts.control_planes)}
+    for machine, proof in _refused(facts, *failures.OF_CONNECTION, Failure.NOT_TLS, Failure.WRONG_NAME):
+        server = settings.server(machine, proof.thing)
+        if server.rstrip("/") not in known:
             why = f"the other clients use https://{facts.endpoint}, and this file names {server}"
-            remedy = remedies.set_server(facts, machine, path) or ""
-            # While no API server runs, the right address fails too.
-            probe = evidence.of_kubeconfig(facts, machine, path) if facts.objects is not None else None
-            proof = probe.detail if probe and probe.failure in (*failures.OF_CONNECTION, Failure.NOT_TLS) else None
-            about = (*links.of_file(machine, path), Address(etcd_view.host(server)))
-            yield evidence.weighed(Seen(machine.name, f"{path}: server: {server}", why, remedy, about=about), proof)
+            yield _of_kubeconfig(machine, proof, why, remedies.set_server(facts, machine, proof))
 
 
-def _embedded(facts: Facts, machine: Machine, part: str) -> Iterator[tuple[str, Certificate]]:
-    """Yield a certificate of each kubeconfig that is in use, and that is not known to work."""
-    known = _by_path(machine)
-    for path in targets.kubeconfigs(machine):
-        if f"{path} ({part})" in known and path not in settings.working_kubeconfigs(facts, machine):
-            yield path, known[f"{path} ({part})"]
-
-
-def _authority_keys(facts: Facts) -> set[str]:
-    keys: set[str] = set()
+def _is_trusted(facts: Facts, keys: set[str]) -> bool:
+    """Return whether one of these keys is that of this cluster's CA, or the doctor has found no such CA."""
+    own: list[Certificate | None] = []
     for machine in facts.control_planes:
-        paths = (*_AUTHORITIES, machine.flags("kube-apiserver").get("client-ca-file"))
-        keys = keys.union(*(c.all_keys for c in machine.certificates if c.path in paths))
-    return keys
+        own += map(machine.certificate, (*_AUTHORITIES, machine.flags("kube-apiserver").get("client-ca-file", "")))
+    return not any(own) or any(each.all_keys & keys for each in own if each)
 
 
-@rule("kubeconfig-ca-mismatch", ERROR, "a kubeconfig trusts another CA than this cluster's")
+@KUBECONFIGS.error("kubeconfig-ca-mismatch", "a kubeconfig trusts another CA than this cluster's")
 def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
-    keys = _authority_keys(facts)
-    for machine in facts.machines if keys else ():
-        for path, certificate in _embedded(facts, machine, "certificate authority"):
-            if not certificate.all_keys & keys:
-                what = f"{path}: x509: certificate signed by unknown authority"
-                why = "its certificate-authority-data is not this cluster's CA"
-                remedy = _with_current_authority(facts, machine, path) or _inspection(certificate.path)
-                seen = Seen(machine.name, what, why, remedy, about=links.of_file(machine, path))
-                yield evidence.weighed(seen, _refusal(facts, machine, path, "x509"))
-
-
-def _with_current_authority(facts: Facts, machine: Machine, path: str) -> Remedy | None:
-    if path == settings.ROOT_KUBECONFIG:
-        return remedies.copy_admin_kubeconfig(facts, machine)
-    if path != settings.KUBELET_KUBECONFIG:
-        return remedies.renew_kubeconfig(facts, machine, path)
-    # A node of an earlier cluster has that cluster's CA in its other files too, and must join again.
-    own = _by_path(machine).get("/etc/kubernetes/pki/ca.crt")
-    return remedies.sign_worker_kubelet(facts, machine) if own and own.all_keys & _authority_keys(facts) else None
-
-
-@rule("kubeconfig-client-unknown", ERROR, "a kubeconfig's client certificate is not of this cluster")
-def kubeconfig_client(facts: Facts) -> Iterator[Seen]:
-    keys = _authority_keys(facts)
-    for machine in facts.machines if keys else ():
-        known = _by_path(machine)
-        # kubeadm gives a worker the CA's certificate but not its key. The certificate is enough for verification.
-        if not known.keys() & set(_AUTHORITIES):
+    for machine, proof in _refused(facts, Failure.UNVERIFIED):
+        trusted = machine.certificate(f"{proof.thing} (certificate authority)")
+        if trusted is None or _is_trusted(facts, trusted.all_keys):
             continue
-        for path, certificate in _embedded(facts, machine, "client certificate"):
-            if _signer_key(certificate, known) not in keys:
-                what = f"{path}: You must be logged in to the server (Unauthorized)"
-                why = f"its client certificate {certificate.subject} was not signed by this cluster's CA"
-                remedy = remedies.renew_kubeconfig(facts, machine, path) or _inspection(certificate.path)
-                seen = Seen(machine.name, what, why, remedy, about=links.of_file(machine, path))
-                yield evidence.weighed(seen, _refusal(facts, machine, path, evidence.UNTRUSTED))
+        cure = remedies.copy_admin_kubeconfig(facts, machine, proof) or remedies.renew_kubeconfig(facts, machine, proof)
+        # A node of an earlier cluster has that cluster's CA in its other files too, and must join again.
+        if (own := machine.certificate(_AUTHORITIES[0])) and _is_trusted(facts, own.all_keys):
+            cure = cure or remedies.sign_worker_kubelet(facts, machine, proof)
+        yield _of_kubeconfig(machine, proof, "its certificate-authority-data is not this cluster's CA", cure)
+
+
+@KUBECONFIGS.error("kubeconfig-client-unknown", "a kubeconfig's client certificate is not of this cluster")
+def kubeconfig_client(facts: Facts) -> Iterator[Seen]:
+    for machine, proof in _refused(facts, Failure.UNAUTHORIZED):
+        client = machine.certificate(f"{proof.thing} (client certificate)")
+        # kubeadm gives a worker the CA's certificate but not its key. The certificate is enough for verification.
+        if client and any(map(machine.certificate, _AUTHORITIES)) and not _is_trusted(facts, {client.signer_key}):
+            why = f"its client certificate {client.subject} was not signed by this cluster's CA"
+            yield _of_kubeconfig(machine, proof, why, remedies.renew_kubeconfig(facts, machine, proof))

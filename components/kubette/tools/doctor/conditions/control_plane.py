@@ -1,48 +1,47 @@
 """Pure: checks the API server's response, leader election, version skew, webhooks and signing requests."""
 
+import contextlib
+import itertools
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 
-from kubette.api import releases
+from kubette.api import releases, version_skew
+from kubette.api.version_skew import API_SERVER, Running
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import commands, links, reading, remedies
-from kubette.tools.doctor.commands import ref
-from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
-from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, NOTE, WARNING, Seen, rule
-from kubette.tools.doctor.links import Link, Webhook, link
+from kubette.tools.doctor import commands, evidence, failures, parts, reading, remedies
+from kubette.tools.doctor.commands import Ref, ref
+from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome, names
+from kubette.tools.doctor.failures import Failure, classify
+from kubette.tools.doctor.finding import CONTROL_PLANES, Role, Seen
+from kubette.tools.doctor.parts import ADMINISTRATOR, AGGREGATED, API, CONTROLLERS, OBJECTS, WEBHOOKS
 from kubette.tools.doctor.probes import progress, writes
 
 ELECTION_S = 25.0  # A lease lasts 15 s, and the API server needs some more to start.
 # Upstream's first check of an aggregated API may come before kube-proxy's rules, and the next comes after 30 s.
 AGGREGATION_S = 60.0
 _MANAGER = "kube-controller-manager"
-_SIGNING_S = 10.0
 
 
-@rule("apiserver-unreachable", ERROR, "the API server does not respond")
+@API.symptom("apiserver-unreachable", "the API server does not respond")
 def apiserver_down(facts: Facts) -> Iterator[Seen]:
     """Report the server once, in place of each request that it has failed, even if that began during the probes."""
     error = facts.api_error if facts.objects is None else _interruption(facts)
     if not facts.is_running or (facts.objects is not None and not error):
         return
-    about = links.of_error(error)
+    is_overloaded = classify(error) is Failure.OVERLOADED
     running = [machine.name for machine in facts.control_planes if machine.runs("kube-apiserver")]
     why = f"it was seen running on {', '.join(running) or 'no control plane'}"
     remedy = f"on a control plane: {commands.look_at(facts, 'kube-apiserver')}"
-    if Failure.OVERLOADED in about:
+    if is_overloaded:
         why = "it is overloaded, and refuses the requests that exceed its limits"
         remedy = "find the client that sends so many; the server never refuses the group system:masters"
     elif facts.restarted_servers:
         why = f"it has ended or started on {', '.join(facts.restarted_servers)} while the doctor was trying it"
-    # Without its RBAC rules, a running API server refuses even the request for its version.
-    causes = (link("etcd-emptied", "etcd-data-dir-not-mounted", "etcd-split"),) if Failure.FORBIDDEN in about else ()
-    of_requests = (*links.PROBED, "administrator-forbidden", "controller-behind", "leader-lost")
-    effects = (link(*of_requests, sparing=links.ETCD_OUTAGES),)
-    yield Seen("kube-apiserver", error, why, remedy, causes=causes, effects=effects, about=about)
+    yield Seen("kube-apiserver", error, why, remedy, names_cause=is_overloaded, on=names(facts.control_planes))
 
 
 def _interruption(facts: Facts) -> str:
@@ -56,15 +55,15 @@ def _interruption(facts: Facts) -> str:
     return failed[0].detail if failed and facts.restarted_servers else ""
 
 
-@rule("administrator-forbidden", ERROR, "the administrator has no permissions")
+@ADMINISTRATOR.symptom("administrator-forbidden", "the administrator has no permissions")
 def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
-    if facts.objects is not None and "is forbidden: User" in facts.api_error and not facts.is_emptied:
+    if facts.objects is not None and "is forbidden: User" in facts.api_error:
         why = "the API server knows the administrator, but its authorizers do not allow this request"
         remedy = remedies.bind_administrators(facts) or ""
-        yield Seen("kube-apiserver", facts.api_error, why, remedy, about=(Failure.FORBIDDEN,))
+        yield Seen("kube-apiserver", facts.api_error, why, remedy, names_cause=True)
 
 
-@rule("leader-lost", ERROR, "no scheduler or no controller manager is active")
+@CONTROLLERS.symptom("leader-lost", "no scheduler or no controller manager is active")
 def leader_lost(facts: Facts) -> Iterator[Seen]:
     renewing = {probe.subject for probe in facts.tried(Need.CONTROLLERS, Outcome.WORKED)}
     for name in progress.elected(facts) if facts.knows("leases") else ():
@@ -81,76 +80,63 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
         told = reading.last_error(line for m in facts.powered for line in reading.recent(facts, m.log(name)))
         why = f"no {name} is active" + (f"; it says: {told}" if told else "")
         what = f"lease kube-system/{name}: {state}"
-        yield Seen(name, what, why, commands.look_at(facts, name), about=links.of_error(told))
+        look = commands.look_at(facts, name)
+        yield Seen(name, what, why, look, part=parts.OF_LEADER[name], on=names(facts.control_planes))
 
 
-def _version(text: str) -> releases.Release | None:
-    try:
-        return releases.parse(text)
-    except ValueError:
-        return None
+def _running(facts: Facts, component: str) -> Iterator[Running]:
+    """Yield each instance of a component whose release is known. A pod has it in its image's tag."""
+    if component == "kubelet":
+        nodes = facts.all(resources.NODES)
+        told = [(meta.name(node), get_in(node, "status", "nodeInfo", "kubeletVersion")) for node in nodes]
+    else:
+        pods = [pod for pod in reading.system_pods(facts, component) if pod["spec"].get("nodeName")]
+        told = [(pod["spec"]["nodeName"], pod["spec"]["containers"][0].get("image")) for pod in pods]
+    for node, text in told:
+        with contextlib.suppress(ValueError):
+            yield Running(component, node, releases.parse(str(text).rpartition(":")[2]))
 
 
-def _versions(facts: Facts, label: str, *names: str) -> Iterator[tuple[k8s.Pod, str, releases.Release]]:
-    """Yield each pod whose label has one of these values, with its node and the release in its image's tag."""
-    for pod in facts.all(resources.PODS):
-        containers = get_in(pod, "spec", "containers") or [{}]
-        tag = str(containers[0].get("image", "")).rpartition(":")[2]
-        if meta.labels(pod).get(label) in names and (version := _version(tag)):
-            yield pod, get_in(pod, "spec", "nodeName") or "?", version
+def _skews(facts: Facts, *components: str) -> Iterator[Seen]:
+    """Report what fits none of its API servers. Those differ during an upgrade, which is no fault."""
+    servers = {each.node: each.release for each in _running(facts, API_SERVER)}
+    asked = [releases.parse(facts.version)] if facts.version else []
+    for one in (each for component in components for each in _running(facts, component)):
+        if one.component in progress.LEADERS:  # It is sure to use only the server on its own machine.
+            used = [servers[one.node]] if one.node in servers else []
+        else:  # A copy's own server may have been given the release that its user wants to try.
+            used = asked if facts.copy else [*servers.values(), *asked]
+        violations = [list(version_skew.violations([server], [one])) for server in used]
+        if violations and all(violations):
+            what = f"{one.component} {one.release} beside kube-apiserver {used[0]}"
+            remedy = "upgrade the older of the two first, one minor version at a time: kubeadm upgrade plan"
+            yield Seen(one.node, what, violations[0][0].text, remedy)
 
 
-def _servers(facts: Facts) -> dict[str, releases.Release]:
-    """Return the API servers' releases by their nodes. They differ during an upgrade, and any of them may respond."""
-    return {node: version for _, node, version in _versions(facts, "component", "kube-apiserver")}
-
-
-@rule("component-version-skew", ERROR, "the API server does not support a controller manager's or scheduler's version")
+@OBJECTS.error("component-version-skew", "a controller manager or scheduler is newer, or much older, than its server")
 def component_skew(facts: Facts) -> Iterator[Seen]:
-    for pod, node, version in _versions(facts, "component", *progress.LEADERS):
-        # The server on its own machine is the only one that it is sure to use.
-        server = _servers(facts).get(node)
-        if server and meta.namespace(pod) == "kube-system" and (against := releases.component_skew(version, server)):
-            component = meta.labels(pod)["component"]
-            what = f"{component} {version} beside kube-apiserver {server}"
-            yield Seen(node, what, f"{component} {against}", "kubeadm upgrade plan")
+    return _skews(facts, *progress.LEADERS)
 
 
-@rule("apiserver-version-skew", ERROR, "API servers are more than one minor version apart")
+@OBJECTS.error("apiserver-version-skew", "API servers are more than one minor version apart")
 def apiservers_skew(facts: Facts) -> Iterator[Seen]:
-    versions = {version: node for node, version in _servers(facts).items()}
-    if versions and max(versions).minor - min(versions).minor > 1:
-        oldest = min(versions)
-        newest = max(versions)
-        what = f"kube-apiserver {oldest} on {versions[oldest]}, {newest} on {versions[newest]}"
-        why = "the newest and the oldest kube-apiserver must be within one minor version"
-        yield Seen(versions[oldest], what, why, "upgrade the oldest control plane, one minor version at a time")
+    nodes = {each.release: each.node for each in _running(facts, API_SERVER)}
+    for oldest, text in version_skew.violations(list(nodes), []) if nodes else ():
+        remedy = "upgrade the oldest control plane, one minor version at a time"
+        yield Seen(nodes[oldest.release], f"kube-apiserver {oldest.release}", text, remedy)
 
 
-def _node_skew(facts: Facts, node: str, component: str, version: releases.Release) -> Iterator[Seen]:
-    servers = sorted(filter(None, (*_servers(facts).values(), _version(facts.version))))
-    if servers and releases.is_newer_line(version, servers[-1]):
-        what = f"{component} {version} beside kube-apiserver {servers[-1]}"
-        yield Seen(node, what, f"{component} must not be newer than kube-apiserver", "upgrade the control plane first")
-    elif servers and releases.is_newer_line(releases.oldest_kubelet(servers[0]), version):
-        what = f"{component} {version} beside kube-apiserver {servers[0]}"
-        why = f"{component} may be at most {releases.KUBELET_LINES_BEHIND} minor versions older than kube-apiserver"
-        yield Seen(node, what, why, f"upgrade it to at most {servers[0]}")
+@OBJECTS.error("kubelet-version-skew", "a kubelet is newer, or much older, than the API server")
+def kubelet_skew(facts: Facts) -> Iterator[Seen]:
+    return _skews(facts, "kubelet")
 
 
-@rule("kubelet-version-skew", ERROR, "a kubelet is newer, or much older, than the API server", resources.NODES)
-def kubelet_skew(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
-    if version := _version(str(get_in(node, "status", "nodeInfo", "kubeletVersion") or "")):
-        yield from _node_skew(facts, meta.name(node), "kubelet", version)
-
-
-@rule("kube-proxy-version-skew", ERROR, "a kube-proxy is newer, or much older, than the API server")
+@OBJECTS.error("kube-proxy-version-skew", "a kube-proxy is newer, or much older, than the API server")
 def proxy_skew(facts: Facts) -> Iterator[Seen]:
-    for _, node, version in _versions(facts, "k8s-app", "kube-proxy"):
-        yield from _node_skew(facts, node, "kube-proxy", version)
+    return _skews(facts, "kube-proxy")
 
 
-@rule("apiservice-unavailable", ERROR, "an aggregated API cannot be reached", resources.APISERVICES)
+@AGGREGATED.outage("apiservice-unavailable", "an aggregated API cannot be reached", resources.APISERVICES)
 def apiservice_unavailable(facts: Facts, service: k8s.APIService) -> Iterator[Seen]:
     condition = reading.condition(service, "Available")
     if condition.get("status") != "False":
@@ -159,107 +145,62 @@ def apiservice_unavailable(facts: Facts, service: k8s.APIService) -> Iterator[Se
     what = f"{condition.get('reason')}: {condition.get('message')}"
     is_booting = any(machine.uptime_s < AGGREGATION_S for machine in facts.control_planes)
     if is_booting and condition.get("reason") == "FailedDiscoveryCheck":
-        effects = (link("list-failed", about=name),)
-        yield Seen(str(name), f"it is not available yet: {what}", is_note=True, effects=effects)
-    else:
-        yield Seen(str(name), what, "the API server cannot use this aggregated API", name.describe())
+        yield Seen(str(name), f"it is not available yet: {what}", is_note=True, role=Role.OUTAGE)
+        return
+    proof = evidence.missing_service(facts, str(name), dict(get_in(service, "spec", "service") or {}))
+    remedy = f"if it was uninstalled, delete {proof.thing}" if proof else name.describe()
+    yield Seen(str(name), what, "the API server cannot use this aggregated API", remedy)
 
 
-def webhooks(facts: Facts) -> Iterator[tuple[str, str, Object]]:
-    """Yield each admission webhook with the resource and the name of its configuration."""
-    for resource in writes.WEBHOOK_RESOURCES:
-        for configuration in facts.listed(resource):
-            for webhook in configuration.get("webhooks") or []:
-                yield resource, meta.key(configuration), webhook
+def _with_victims(facts: Facts, hook: Object, seen: Seen) -> Seen:
+    """Add what a webhook breaks. Components log its name when it refuses their leases and their status."""
+    victims = {"kubelet": (parts.NODE, parts.PROXY), **{name: parts.spoilt_by(name) for name in progress.LEADERS}}
+    logs = itertools.product(victims, facts.powered)
+    refused = {name for name, machine in logs if hook["name"] in map(failures.webhook_in, machine.log(name))}
+    return replace(seen, explains=tuple(part for name in refused for part in victims[name]))
 
 
-def webhook_effects(facts: Facts, name: str) -> tuple[Link, ...]:
-    """Return what a broken webhook causes. Components log its name when it refuses their leases and their status."""
-    webhook = Webhook(name)
-    effects = [link(about=webhook, sparing=("webhook-unavailable", "webhook-failing"))]
-    for machine in facts.powered:
-        if webhook in map(links.webhook_in, machine.log("kubelet")):
-            effects.append(link("node-not-ready", "kube-proxy-missing", at=(f"node/{machine.node_name}",)))
-            # Pods that cannot report their new addresses leave the Services with old endpoints.
-            effects.append(link("lookup-failed", "dns-down"))
-        for leader in progress.LEADERS:
-            if webhook in map(links.webhook_in, machine.log(leader)):
-                effects.append(link("leader-lost", at=(leader,)))
-                effects.append(link(*links.EXITS, at=(machine.name,), about=Failure.LOST_LEASE))
-    return tuple(effects)
+@WEBHOOKS.outage("webhook-unavailable", "a webhook has no server, so requests are refused", writes.webhooks)
+def webhook_down(facts: Facts, configuration: Ref, hook: Object) -> Iterator[Seen]:
+    if writes.has_server(facts, hook) or not writes.fails_closed(hook):
+        return
+    service = hook["clientConfig"]["service"]
+    told = f'no endpoints available for service "{service.get("name")}"'
+    remedy = "bring its pods up; if it keeps them from starting, set its failurePolicy to Ignore until they run"
+    if proof := evidence.missing_service(facts, str(configuration), service):
+        told = proof.observation
+        remedy = f"create its Service again; if it was uninstalled, delete {proof.thing}"
+    why = "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
+    yield _with_victims(facts, hook, Seen(str(configuration), f'webhook "{hook["name"]}": {told}', why, remedy))
 
 
-@rule("webhook-unavailable", ERROR, "requests are refused because a webhook does not respond")
-def webhook_down(facts: Facts) -> Iterator[Seen]:
-    slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
-    for resource, configuration, webhook in webhooks(facts) if facts.knows("services") else ():
-        service = get_in(webhook, "clientConfig", "service")
-        if service is None or webhook.get("failurePolicy", "Fail") != "Fail":
-            continue
-        key = f"{service.get('namespace')}/{service.get('name')}"
-        found = facts.find(resources.SERVICES, key)
-        if found is None:
-            told = f'service "{service.get("name")}" not found'
-        elif reading.ready_endpoints(slices.get(key, ())) or get_in(found, "spec", "type") == "ExternalName":
-            continue
-        else:
-            told = f'no endpoints available for service "{service.get("name")}"'
-        what = f'webhook "{webhook.get("name")}": {told}'
-        why = "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
-        remedy = "bring its pods up; if it keeps them from starting or was uninstalled, take this configuration out"
-        effects = webhook_effects(facts, webhook["name"])
-        yield Seen(f"{resource}/{configuration}", what, why, remedy, effects=effects, about=(Webhook(webhook["name"]),))
+@WEBHOOKS.outage("webhook-failing", "a dry run fails because a webhook cannot be called", writes.webhooks)
+def _webhook_failing(facts: Facts, configuration: Ref, hook: Object) -> Iterator[Seen]:
+    # The webhook that has failed need not be the one that the dry run was meant for.
+    failed = facts.tried(Need.WRITE, Outcome.FAILED)
+    errors = [probe.detail for probe in failed if failures.webhook_in(probe.detail) == hook["name"]]
+    if errors and writes.has_server(facts, hook):
+        why = "a dry run shows that the API server cannot call it, and so it refuses every matching request"
+        yield _with_victims(facts, hook, Seen(str(configuration), errors[0], why, configuration.describe()))
 
 
-@rule("csr-pending", WARNING, "a certificate signing request waits for approval", resources.CERTIFICATESIGNINGREQUESTS)
+@OBJECTS.warning("csr-pending", "a signing request waits for approval", resources.CERTIFICATESIGNINGREQUESTS)
 def csr_pending(facts: Facts, csr: k8s.CertificateSigningRequest) -> Iterator[Seen]:
-    conditions = get_in(csr, "status", "conditions") or []
     # If anything approves a request automatically, it does so at once.
-    if not conditions and reading.age_s(csr, facts.now) > 30:
+    if not get_in(csr, "status", "conditions") and reading.age_s(csr, facts.now) > 30:
         request = ref("csr", csr)
         why = f"nobody has approved or denied this request of {get_in(csr, 'spec', 'username')}"
         remedy = f"see what it asks for before you approve it: {request.describe()}"
         yield Seen(str(request), "Pending", why, remedy)
 
 
-@rule("bootstrap-token-expired", WARNING, "a bootstrap token has expired")
-def token_expired(facts: Facts) -> Iterator[Seen]:
-    for token in reading.bootstrap_tokens(facts.all(resources.SECRETS)):
-        if token.expires <= facts.now:
-            what = f"bootstrap token {token.id} has expired"
-            why = f'a join with the token ID "{token.id}" fails'
-            yield Seen(f"secret/bootstrap-token-{token.id}", what, why, "join with another token: kubeadm token list")
-
-
-def _unsigned(facts: Facts) -> Iterator[k8s.CertificateSigningRequest]:
-    for request in facts.all(resources.CERTIFICATESIGNINGREQUESTS):
-        if meta.is_condition_true(request, "Approved") and not get_in(request, "status", "certificate"):
-            yield request
-
-
-@rule("csr-signer-off", ERROR, "kube-controller-manager has no CA to sign requests with", CONTROL_PLANES)
+@OBJECTS.error("csr-signer-off", "kube-controller-manager has no CA to sign requests with", CONTROL_PLANES)
 def signer_off(facts: Facts, machine: Machine) -> Iterator[Seen]:
     flags = machine.flags(_MANAGER)
-    if not flags or flags.get("cluster-signing-cert-file"):
-        return
-    signers = [signer for signer, flag in progress.SIGNER_FLAGS.items() if not flags.get(flag)]
-    waiting = [each for each in _unsigned(facts) if each["spec"].get("signerName") in signers]
-    if waiting:
-        what = f"csr/{meta.name(waiting[0])} is approved, but has no certificate"
+    has_ca = not flags or flags.get("cluster-signing-cert-file") or any(map(flags.get, progress.SIGNER_FLAGS.values()))
+    waiting = [probe.detail for probe in facts.failed(Need.CONTROLLERS) if probe.subject == progress.SIGNER]
+    if waiting and not has_ca:
         why = f"{_MANAGER} has been given no CA, so it signs nothing"
         path = machine.file_to_edit(_MANAGER, "ExecStart")
         remedy = f"set --cluster-signing-cert-file and --cluster-signing-key-file in {path}, or sign it yourself"
-        effects = (link("controller-behind", about=links.SIGNER),)
-        yield Seen(machine.name, what, why, remedy, effects=effects)
-
-
-@rule("csr-not-issued", NOTE, "an approved request has got no certificate", _unsigned)
-def not_issued(facts: Facts, request: k8s.CertificateSigningRequest) -> Iterator[Seen]:
-    where = f"csr/{meta.name(request)}"
-    signer = request["spec"].get("signerName")
-    if failed := reading.condition(request, "Failed"):
-        what = f"Approved,Failed, because the signer {signer} refuses it: {failed.get('message')}"
-        yield Seen(where, what, remedy="send a new request that fits the signer's rules")
-    elif signer not in progress.SIGNER_FLAGS and reading.age_s(request, facts.now) > _SIGNING_S:
-        what = f"it is approved but not issued, and {signer} is not a signer of {_MANAGER}"
-        yield Seen(where, what, remedy="sign it yourself, or run that signer")
+        yield Seen(machine.name, waiting[0], why, remedy, explains=(parts.PROGRESS,))

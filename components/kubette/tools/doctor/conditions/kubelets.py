@@ -2,29 +2,28 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import Any
 
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import links, reading, remedies, settings
+from kubette.tools.doctor import parts, reading, remedies, settings
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 from kubette.tools.doctor.failures import OF_CONNECTION, Failure, classify
-from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, rule
-from kubette.tools.doctor.links import Component, link
+from kubette.tools.doctor.finding import POWERED, Seen
+from kubette.tools.doctor.parts import DISCOVERY, JOIN, KUBELET, NODE, PROCESSES, REGISTRATION, RUNTIME, STREAMS
 
 _NO_STREAMS = "kubectl logs and kubectl exec fail for the pods of this node"
 _BOOTSTRAP_STEP = re.compile(r"cannot create certificate signing request|signing request was sent|skipping bootstrap")
 _REGISTRATION = re.compile(r"Unable to register|(Successfully|previously) registered")
-_FLAG_FILES = "/etc/default/kubelet or /var/lib/kubelet/kubeadm-flags.env"
 _POD_FAILURE = re.compile(r"Error syncing pod|MountVolume\.SetUp failed")
 _EDIT_RUNTIME = "correct /etc/containerd/config.toml, and restart containerd"
+_CRI_DISABLED = re.compile(r"""^\s*disabled_plugins\s*=\s*\[[^\]]*\bcri["'][^\]]*\]""", re.MULTILINE)
 _PLUGIN_FAILURE = re.compile(r'failed to load plugin.* error="(invalid (?:[^"\\]|\\.)*)"')
 
 
-@rule("runtime-plugin-failed", ERROR, "containerd refuses the settings of its CRI plugin", POWERED)
+@RUNTIME.outage("runtime-plugin-failed", "containerd refuses the settings of its CRI plugin", POWERED)
 def plugin_failed(_: Facts, machine: Machine) -> Iterator[Seen]:
     latest_run = "\n".join(machine.journals.get("containerd", ())).rpartition("Starting containerd.service")[2]
     if (found := _PLUGIN_FAILURE.search(latest_run)) and not machine.containers:
@@ -33,61 +32,32 @@ def plugin_failed(_: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, why, _EDIT_RUNTIME)
 
 
-@rule("runtime-sandbox-image", ERROR, "the runtime cannot pull the pause image", POWERED)
-def sandbox_image_missing(facts: Facts, machine: Machine) -> Iterator[Seen]:
-    errors = _sandbox_errors(facts, machine)
-    if told := next((error for error in errors if classify(error) is Failure.NO_SANDBOX_IMAGE), None):
-        why = "every pod needs the image that containerd's setting sandbox (or sandbox_image) names"
-        effects = (link(about=Failure.NO_SANDBOX_IMAGE),)
-        yield Seen(machine.name, told, why, f"make that image available, or {_EDIT_RUNTIME}", effects=effects)
+@RUNTIME.outage("runtime-cri-disabled", "containerd's CRI plugin is disabled", POWERED)
+def cri_disabled(_: Facts, machine: Machine) -> Iterator[Seen]:
+    if (found := _CRI_DISABLED.search(machine.text("/etc/containerd/config.toml"))) and not machine.containers:
+        why = "containerd runs without its CRI plugin, so neither the kubelet nor crictl can use it"
+        yield Seen(machine.name, " ".join(found[0].split()), why, _EDIT_RUNTIME)
 
 
-def _sandbox_errors(facts: Facts, machine: Machine) -> Iterator[str]:
-    for pod in facts.all(resources.PODS):
-        is_waiting = reading.condition(pod, "PodReadyToStartContainers").get("status") == "False"
-        if is_waiting and get_in(pod, "spec", "nodeName") == machine.node_name:
-            yield from reading.event_messages(facts, pod, "FailedCreatePodSandBox")[:1]
-    # Without its sandboxes, the control plane is not there to record events.
-    if facts.objects is None:
-        yield from (reading.last_error([line]) for line in reversed(reading.recent(facts, machine.log("kubelet"))))
+def _joined(facts: Facts) -> Iterator[Machine]:
+    return (machine for machine in facts.powered if not settings.is_standalone(machine))
 
 
-def _configured(facts: Facts) -> Iterator[tuple[Machine, dict[str, Any]]]:
-    for machine in facts.powered:
-        document = settings.in_file(machine, settings.kubelet_file(machine))
-        if document and not settings.is_standalone(machine):
-            yield machine, document
-
-
-def _recent_error(facts: Facts, machine: Machine, *words: str) -> str:
+def _recent_error(facts: Facts, machine: Machine, pattern: str) -> str:
     """Return an error that the running kubelet keeps repeating."""
     journal = machine.journals.get("kubelet", ())
     start = max((index for index, line in enumerate(journal) if line.startswith("Started kubelet.service")), default=0)
-    told = reading.recent(facts, journal[start:])
-    for word in words:
-        told = [line for line in told if word in line]
-    return reading.last_error(told)
+    return reading.last_error(line for line in reading.recent(facts, journal[start:]) if re.search(pattern, line))
 
 
-@rule("kubelet-node-ip-wrong", WARNING, "a kubelet's --node-ip is not an address of its machine", POWERED)
+@STREAMS.warning("kubelet-node-ip-wrong", "a kubelet's --node-ip is not an address of its machine", POWERED)
 def node_ip_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     if told := _recent_error(facts, machine, "failed to validate nodeIP"):
         why = f"the kubelet has a wrong --node-ip; this machine's address is {machine.address}"
-        yield Seen(machine.name, told, why, f"correct {_FLAG_FILES}, and restart the kubelet")
+        yield Seen(machine.name, told, why, "correct that flag, and restart the kubelet: systemctl cat kubelet")
 
 
-@rule("runtime-cri-disabled", ERROR, "containerd's CRI plugin is disabled")
-def cri_disabled(facts: Facts) -> Iterator[Seen]:
-    path = "/etc/containerd/config.toml"
-    for machine in facts.powered:
-        text = machine.files[path].text if path in machine.files else ""
-        found = re.search(r"""^\s*disabled_plugins\s*=\s*\[[^\]]*\bcri["'][^\]]*\]""", text, re.MULTILINE)
-        if found and not machine.containers:
-            why = "containerd runs without its CRI plugin, so neither the kubelet nor crictl can use it"
-            yield Seen(machine.name, " ".join(found[0].split()), why, f"correct {path}, and restart containerd")
-
-
-@rule("machine-clock-wrong", ERROR, "a machine's clock makes it refuse valid certificates", POWERED)
+@PROCESSES.error("machine-clock-wrong", "a machine's clock makes it refuse valid certificates", POWERED)
 def clock_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     errors = "\n".join(each.detail for each in facts.tried(Need.CLIENT, Outcome.FAILED, machine.name))
     found = re.search(r"x509: .*current time (\S+) is (before|after) (\S+)", errors)
@@ -97,21 +67,17 @@ def clock_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     minutes = round(abs(reading.moment(found[1]) - facts.now) / 60)
     if minutes > 1 and is_behind == (reading.moment(found[3]) < facts.now):
         why = f"this machine's clock is {minutes} minutes {'behind' if is_behind else 'ahead of'} the cluster's"
-        here = link("kubelet-not-running", *links.SYMPTOMS, at=links.places(machine))
-        effects = (here, link("client-refused", at=(str(links.DNS), str(links.PROXY)), about=Failure.WRONG_DATE))
-        remedy = "correct its clock"
-        yield Seen(machine.name, found[0], why, remedy, effects=effects)
+        explains = (KUBELET, parts.KUBECONFIGS, parts.POD_CREDENTIALS)
+        yield Seen(machine.name, found[0], why, "correct its clock", explains=explains)
 
 
-@rule("kubelet-bootstrap-stuck", ERROR, "a kubelet gets no client certificate")
-def bootstrap_stuck(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered if facts.knows("certificatesigningrequests") else ():
-        steps = [line for line in machine.log("kubelet") if _BOOTSTRAP_STEP.search(line)]
-        is_trying = machine.runs("kubelet") or machine.has_ended("kubelet")
-        is_bootstrapping = any("bootstrap" in path for path in machine.files) and is_trying
-        if is_bootstrapping and steps and (found := _bootstrap_obstacle(facts, steps[-1])):
-            effects = (link("node-not-joined", "node-missing", "kubelet-not-running", at=(machine.name,)),)
-            yield Seen(machine.name, *found, effects=effects)
+@DISCOVERY.error("kubelet-bootstrap-stuck", "a kubelet gets no client certificate", POWERED)
+def bootstrap_stuck(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    steps = [line for line in machine.log("kubelet") if _BOOTSTRAP_STEP.search(line)]
+    is_trying = machine.runs("kubelet") or machine.has_ended("kubelet")
+    is_bootstrapping = any("bootstrap" in path for path in machine.files) and is_trying
+    if is_bootstrapping and steps and (found := _bootstrap_obstacle(facts, steps[-1])):
+        yield Seen(machine.name, *found, explains=(JOIN, KUBELET, NODE))
 
 
 def _bootstrap_obstacle(facts: Facts, line: str) -> tuple[str, str, str] | None:
@@ -134,7 +100,7 @@ def _bootstrap_obstacle(facts: Facts, line: str) -> tuple[str, str, str] | None:
     return None
 
 
-@rule("node-address-wrong", ERROR, "a Node's address does not lead to its kubelet", POWERED)
+@STREAMS.error("node-address-wrong", "a Node's address does not lead to its kubelet", POWERED)
 def node_address_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report a Node whose address leads nowhere or to another kubelet, as with Vagrant's first interface."""
     reported = get_in(facts.find(resources.NODES, machine.node_name), "status", "addresses") or ()
@@ -142,13 +108,10 @@ def node_address_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     if addresses and machine.address not in addresses and _is_not_reached(facts, machine):
         why = f"the API server does not reach this kubelet at the address that it reports, so {_NO_STREAMS}"
         remedy = f"give the kubelet --node-ip={machine.address}, and restart it"
-        effects = (link("probe-untried", about=Failure.NOTHING_TO_TRY),)
-        yield Seen(machine.name, f"InternalIP: {addresses[0]}", why, remedy, effects=effects)
+        yield Seen(machine.name, f"InternalIP: {addresses[0]}", why, remedy)
 
 
 def _is_not_reached(facts: Facts, machine: Machine) -> bool:
-    if not machine.runs("kubelet"):
-        return False
     if failed := facts.tried(Need.LOGS, Outcome.FAILED, machine.name):
         return failed[0].failure in (Failure.TIMEOUT, Failure.NO_ROUTE)
     # Another node's kubelet responds, but knows none of this one's pods.
@@ -158,21 +121,21 @@ def _is_not_reached(facts: Facts, machine: Machine) -> bool:
     return finds_none and any(meta.is_condition_true(pod, "Ready") and not meta.is_being_deleted(pod) for pod in pods)
 
 
-@rule("kubelet-not-registered", ERROR, "a kubelet runs, but cannot register its node")
-def not_registered(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered if facts.knows("nodes") else ():
-        outcomes = [line for line in machine.log("kubelet") if _REGISTRATION.search(line)]
-        told = reading.last_error(reading.recent(facts, outcomes[-1:]))
-        is_over = classify(told) in OF_CONNECTION and facts.works(Need.CLIENT, machine.name)
-        if told and not is_over:
-            why = "the API server is up, but the kubelet gets this error each time it tries to register its node"
-            yield Seen(machine.name, told, why, about=links.of_error(told))
+@REGISTRATION.symptom("kubelet-not-registered", "a kubelet runs, but cannot register its node", POWERED)
+def not_registered(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    outcomes = [line for line in machine.log("kubelet") if _REGISTRATION.search(line)]
+    told = reading.last_error(reading.recent(facts, outcomes[-1:]))
+    is_over = classify(told) in OF_CONNECTION and facts.works(Need.CLIENT, machine.name)
+    is_known = any("kubelet" in probe.subject for probe in facts.failed(Need.CLIENT, machine.name))
+    if told and not (is_over or is_known):
+        why = "the API server is up, but the kubelet gets this error each time it tries to register its node"
+        yield Seen(machine.name, told, why, names_cause=classify(told) not in OF_CONNECTION)
 
 
-@rule("kubelet-certificate-pending", ERROR, "a kubelet waits for its serving certificate", _configured)
-def no_serving_certificate(facts: Facts, machine: Machine, config: dict[str, Any]) -> Iterator[Seen]:
+@STREAMS.error("kubelet-certificate-pending", "a kubelet waits for its serving certificate", _joined)
+def no_serving_certificate(facts: Facts, machine: Machine) -> Iterator[Seen]:
     flags = machine.flags("kubelet")
-    asks = config.get("serverTLSBootstrap") or go_booleans.of_flag(flags.get("rotate-server-certificates"))
+    asks = go_booleans.of_flag(settings.of_kubelet(machine, "rotate-server-certificates", "serverTLSBootstrap"))
     if asks and "cert-dir" not in flags and "/var/lib/kubelet/pki/kubelet-server-current.pem" not in machine.files:
         why = "with serverTLSBootstrap, it gets none until its request is approved and signed"
         request = _serving_request(facts, machine)
@@ -189,41 +152,35 @@ def _serving_request(facts: Facts, machine: Machine) -> str | None:
     return meta.name(newest) if newest and not get_in(newest, "status", "conditions") else None
 
 
-@rule("kubelet-server-closed", WARNING, "a kubelet does not serve logs and exec", _configured)
-def server_closed(facts: Facts, machine: Machine, config: dict[str, Any]) -> Iterator[Seen]:
+@STREAMS.warning("kubelet-server-closed", "a kubelet does not serve logs and exec", _joined)
+def server_closed(facts: Facts, machine: Machine) -> Iterator[Seen]:
     if facts.works(Need.LOGS, machine.name):
         return
     remedy = settings.correction(machine, "address", "this setting")
     if settings.of_kubelet(machine, "authorization-mode", "authorization", "mode") == "AlwaysAllow":
         remedy = "leave it closed as long as its authorization mode is AlwaysAllow, which lets every client in"
-    address = str(machine.flags("kubelet").get("address") or config.get("address"))
+    address = str(settings.of_kubelet(machine, "address", "address"))
     if address.startswith("127.") or address == "::1":
         why = f"the kubelet listens only on the loopback, so {_NO_STREAMS}"
         yield Seen(machine.name, f"address: {address}", why, remedy)
     for field in ("enableServer", "enableDebuggingHandlers"):
-        if config.get(field) is False:
+        if settings.kubelet_config(machine).get(field) is False:
             yield Seen(machine.name, f"{field}: false", _NO_STREAMS, remedy)
 
 
-@rule("kubelet-client-ca-wrong", ERROR, "a kubelet does not trust the API server")
-def client_ca_wrong(facts: Facts) -> Iterator[Seen]:
-    issuers = set()
-    for server in facts.control_planes:
-        shown = server.flags("kube-apiserver").get("kubelet-client-certificate")
-        issuers |= {each.issuer for each in server.certificates if each.path == shown}
-    for machine, _ in _configured(facts) if issuers else ():
-        if facts.works(Need.LOGS, machine.name):
-            continue
-        file = settings.of_kubelet(machine, "client-ca-file", "authentication", "x509", "clientCAFile")
-        authority = machine.certificate(file)
-        # The facts have only the first subject of a bundle.
-        if authority and authority.subject not in issuers and machine.files[file].text.count("BEGIN CERT") == 1:
-            why = f"this CA has not signed the API server's client certificate, so {_NO_STREAMS}"
-            remedy = settings.correction(machine, "client-ca-file", "clientCAFile")
-            yield Seen(machine.name, f"clientCAFile: {file}", why, remedy)
+@STREAMS.error("kubelet-client-ca-wrong", "a kubelet does not trust the API server", POWERED)
+def client_ca_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    file = settings.of_kubelet(machine, "client-ca-file", "authentication", "x509", "clientCAFile")
+    authority = machine.certificate(file) if facts.failed(Need.LOGS, machine.name) else None
+    shown = (m.certificate(m.flags("kube-apiserver").get("kubelet-client-certificate", "")) for m in facts.powered)
+    signers = {certificate.signer_key for certificate in shown if certificate and certificate.signer_key}
+    if authority and signers and signers.isdisjoint(authority.all_keys):
+        why = f"this CA has not signed the API server's client certificate, so {_NO_STREAMS}"
+        remedy = settings.correction(machine, "client-ca-file", "clientCAFile")
+        yield Seen(machine.name, f"clientCAFile: {file}", why, remedy)
 
 
-@rule("static-pod-not-started", ERROR, "a static pod's container cannot be started", POWERED)
+@PROCESSES.error("static-pod-not-started", "a static pod's container cannot be started", POWERED)
 def static_pod_not_started(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report a container that never ran. It has no log, so only the kubelet's journal has the cause."""
     for manifest in machine.manifests:
@@ -234,11 +191,10 @@ def static_pod_not_started(facts: Facts, machine: Machine) -> Iterator[Seen]:
         journal = machine.journals.get("kubelet", ())
         of_file = f'path="{manifest.path}"'
         latest = next((line for line in reversed(journal) if of_file in line or f'{pod}"' in line), "")
-        refusal = _recent_error(facts, machine, "Could not process manifest", of_file)
+        refusal = _recent_error(facts, machine, f"Could not process manifest.*{re.escape(of_file)}")
         if cause := (refusal if of_file in latest else _start_failure(journal, pod)):
             why = f"the kubelet cannot start the pod of {manifest.path}"
-            about = (Component(manifest.component), *links.of_error(cause))
-            yield Seen(machine.name, cause, why, about=about)
+            yield Seen(machine.name, cause, why, needs=(RUNTIME, KUBELET), explains=parts.spoilt_by(manifest.component))
 
 
 def _start_failure(journal: Sequence[str], pod: str) -> str:
@@ -246,6 +202,5 @@ def _start_failure(journal: Sequence[str], pod: str) -> str:
     naming = re.compile(rf'["/]{re.escape(pod)}" (?:podUID=|\(UID: )"([^"]+)"')
     failures = [found for line in journal if _POD_FAILURE.search(line) and (found := naming.search(line))]
     newest = [found.string for found in failures if found[1] == failures[-1][1]]
-    # A back-off is no cause, and a failed pull has a condition of its own.
-    causes = [line for line in newest if not re.search(r"with \w+BackOff|ErrImagePull", line)]
+    causes = [line for line in newest if "with CrashLoopBackOff" not in line]
     return reading.last_error(causes).rpartition("). Error: ")[2]

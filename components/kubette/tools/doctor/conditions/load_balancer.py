@@ -4,11 +4,11 @@ import math
 import re
 from collections.abc import Iterator
 
-from kubette.tools.doctor import commands, etcd_view, failures, links, settings
+from kubette.tools.doctor import commands, etcd_view, failures, parts, settings
 from kubette.tools.doctor.facts import BALANCERS, Facts, Machine, Need, Outcome, Probe
-from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, rule
-from kubette.tools.doctor.links import Address, FilePath, Link, link
+from kubette.tools.doctor.failures import Failure
+from kubette.tools.doctor.finding import Seen
+from kubette.tools.doctor.parts import ENDPOINT, FILES, PROCESSES
 
 _FOLDERS = {"haproxy": "/etc/haproxy/", "keepalived": "/etc/keepalived/", "nginx": "/etc/nginx/"}
 _LISTENS = re.compile(r"^\s*(?:bind|listen)\s+(?:(\S*):)?(\d+)\b", re.MULTILINE)
@@ -16,7 +16,6 @@ _IDLE_TIMEOUT = re.compile(r"(?:timeout\s+(client|server|tunnel)|proxy_timeout)\
 _SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
 _PING_S = 30  # client-go pings an HTTP/2 connection that has been silent for this long.
 _WILDCARDS = ("", "*", "0.0.0.0", "::", "[::]")
-_COMPLAINT = re.compile(r"\[ALERT\]|\[emerg\]|Failed at step|configuration file|doesn't exist")
 # These failures can lie on the way to the API servers.
 _OF_THE_WAY = (*failures.OF_CONNECTION, Failure.NOT_TLS, Failure.UNVERIFIED, Failure.ANONYMOUS)
 
@@ -27,13 +26,6 @@ def _requests(facts: Facts, outcome: Outcome) -> Iterator[tuple[Machine, Probe, 
         for probe in facts.tried(Need.CLIENT, outcome, machine.name):
             if server := settings.server(machine, probe.subject):
                 yield machine, probe, server.rstrip("/")
-
-
-def _effects_on(machine: Machine, probe: Probe) -> list[Link]:
-    effects = [link("client-refused", "kubeconfig-server-wrong", at=(machine.name,), about=FilePath(probe.subject))]
-    if "kubelet" in probe.subject:
-        effects.append(link("node-not-ready", "kubelet-not-registered", "logs-unavailable", at=links.places(machine)))
-    return effects
 
 
 def _configurations(machine: Machine, unit: str) -> dict[str, str]:
@@ -54,7 +46,7 @@ def _balancers(facts: Facts) -> Iterator[tuple[Machine, str]]:
                 yield machine, unit
 
 
-@rule("load-balancer-port-taken", ERROR, "a load balancer and an API server want one port", _balancers)
+@FILES.error("load-balancer-port-taken", "a load balancer and an API server want one port", _balancers)
 def _port_taken(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
     is_clash_possible = machine.runs(unit) == machine.is_down("kube-apiserver") and machine.is_control_plane
     if not is_clash_possible or not (machine.runs(unit) or machine.has_ended(unit)):
@@ -66,26 +58,7 @@ def _port_taken(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
             what = f"{path}: {unit} and kube-apiserver both want port {machine.api_port}"
             why = "whichever comes second fails: Port is in use, or address already in use"
             remedy = f"give {unit} another port, such as 8443, and name that port in the control plane's endpoint"
-            effects = (link("load-balancer-failed", *links.EXITS, at=(machine.name,), about=Failure.PORT_IN_USE),)
-            yield Seen(machine.name, what, why, remedy, effects=effects)
-
-
-def _complaint(machine: Machine, unit: str) -> str:
-    """Return the first complaint of the last start that has one. The later ones only say that it gives up."""
-    for run in reversed(re.split(r"(?m)^Starting ", "\n".join(machine.log(unit)))):
-        if found := next(filter(_COMPLAINT.search, run.splitlines()), None):
-            return found
-    return "it has failed"
-
-
-@rule("load-balancer-failed", ERROR, "the unit of the API's load balancer has failed", _balancers)
-def _failed(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
-    if not machine.has_ended(unit):
-        return
-    told = _complaint(machine, unit)
-    why = "this part of the API's load balancer exits as soon as it starts"
-    remedy = f"repair its file in {_FOLDERS[unit]}, and start it again: {commands.journal(unit)}"
-    yield Seen(machine.name, f"{unit}: {told}", why, remedy, about=(classify(told),))
+            yield Seen(machine.name, what, why, remedy, explains=(ENDPOINT, PROCESSES, parts.API_SERVER))
 
 
 def _state(machine: Machine, unit: str) -> str:
@@ -97,17 +70,17 @@ def _state(machine: Machine, unit: str) -> str:
     return f"{unit} on {machine.name} says: {changes[-1].partition(', check duration')[0]}"
 
 
-@rule("load-balancer-broken", ERROR, "the control plane's endpoint leads to no API server")
+@ENDPOINT.symptom("load-balancer-broken", "the control plane's endpoint leads to no API server")
 def _broken(facts: Facts) -> Iterator[Seen]:
     endpoint = f"https://{facts.endpoint}"
     own = set(map(settings.own_server, facts.control_planes))
     working = {server for _, _, server in _requests(facts, Outcome.WORKED)}
-    failed = [(machine, probe) for machine, probe, server in _requests(facts, Outcome.FAILED) if server == endpoint]
+    failed = [probe for _, probe, server in _requests(facts, Outcome.FAILED) if server == endpoint]
     if not failed or endpoint in own | working or not (working and facts.knows("nodes")):
         return
-    first = failed[0][1]
+    first = failed[0]
     failure = first.failure
-    if failure not in _OF_THE_WAY or any(probe.failure is not failure for _, probe in failed):
+    if failure not in _OF_THE_WAY or facts.excuses(first.detail) or any(one.failure is not failure for one in failed):
         return
     balancers = list(_balancers(facts))
     if failure in (Failure.UNVERIFIED, Failure.ANONYMOUS) and not balancers:
@@ -115,15 +88,10 @@ def _broken(facts: Facts) -> Iterator[Seen]:
     states = filter(None, (_state(machine, unit) for machine, unit in balancers))
     why = "; ".join(["an API server works at its own address, but the endpoint fails for all its clients", *states])
     looks = [f"on {machine.name}: {commands.journal(unit)}" for machine, unit in balancers]
-    remedy = "; ".join(looks)
-    effects = [match for machine, probe in failed for match in _effects_on(machine, probe)]
-    effects.append(link("client-refused", about=Address(facts.endpoint)))
-    causes = (link("load-balancer-failed", "load-balancer-port-taken"),) if failure is Failure.REFUSED else ()
-    about = links.of_error(first.detail)
-    yield Seen(facts.endpoint, first.detail, why, remedy, causes=causes, effects=tuple(effects), about=about)
+    yield Seen(facts.endpoint, first.detail, why, "; ".join(looks))
 
 
-@rule("load-balancer-bypassed", ERROR, "a client depends on one control plane, which is down")
+@PROCESSES.error("load-balancer-bypassed", "a client depends on one control plane, which is down")
 def _bypassed(facts: Facts) -> Iterator[Seen]:
     lost = {settings.own_server(each): each for each in facts.control_planes if each.is_down("kube-apiserver")}
     for machine, probe, server in _requests(facts, Outcome.FAILED) if facts.knows("nodes") else ():
@@ -133,8 +101,8 @@ def _bypassed(facts: Facts) -> Iterator[Seen]:
         remedy = f"make https://{facts.endpoint} the server in {probe.subject}, and restart what uses the file"
         if f"https://{facts.endpoint}" == server:
             remedy = f"bring {lost[server].name} back. To survive its loss, the cluster needs a load balancer"
-        effects = tuple(_effects_on(machine, probe))
-        yield Seen(machine.name, f"{probe.subject}: {probe.detail}", why, remedy, effects=effects)
+        explains = parts.reading(machine, probe.subject)
+        yield Seen(machine.name, f"{probe.subject}: {probe.detail}", why, remedy, explains=explains)
 
 
 def _idle_limit_s(unit: str, text: str) -> float:
@@ -146,7 +114,7 @@ def _idle_limit_s(unit: str, text: str) -> float:
     return longest.get("tunnel") or min(longest.values(), default=math.inf)
 
 
-@rule("load-balancer-timeout-short", WARNING, "the API's load balancer cuts quiet streams", _balancers)
+@FILES.warning("load-balancer-timeout-short", "the API's load balancer cuts quiet streams", _balancers)
 def _impatient(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
     for path, text in _configurations(machine, unit).items():
         limit_s = _idle_limit_s(unit, text)

@@ -10,37 +10,28 @@ from collections.abc import Iterator, Sequence
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import commands, links, log_causes, pod_states, reading, settings
+from kubette.tools.doctor import commands, log_causes, pod_states, reading, settings
 from kubette.tools.doctor.commands import ref
-from kubette.tools.doctor.facts import Container, Facts, Machine, Need, Outcome, Probe
-from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import ERROR, NOTE, POWERED, WARNING, Seen, rule
-from kubette.tools.doctor.links import link
+from kubette.tools.doctor.facts import Facts, Machine, names
+from kubette.tools.doctor.finding import POWERED, Role, Seen
+from kubette.tools.doctor.parts import COREFILE, HOST, OBJECTS, POD_NETWORK
 
 _COREFILE = "configmap/coredns -n kube-system"
 _EDIT_COREFILE = "correct the Corefile: kubectl -n kube-system get configmap coredns -o yaml"
 _COREFILE_ERROR = re.compile(r"Error during parsing|Syntax error|plugin/\w+: ")
 # CoreDNS names a line of the Corefile also when a plugin lacks a file or a port.
 _OUTSIDE_COREFILE = re.compile(r"\b(open|listen|dial) \S+.*: ")
-_FORWARD_ERROR = re.compile(r"plugin/errors: 2 .*: (read|dial) (udp|tcp) ")
-_RECENT_S = 60.0
 _RELOAD = re.compile(r"reload failed|Corefile parse failed|Reloading complete")
 _CNI_FILE = re.compile(r"/etc/cni/net\.d/.*\.(conf|conflist|json)")
 _CNI_FAILURE = re.compile(r"failed to setup network for sandbox|cni plugin not initialized|cni config")
 _DNS_PORT = 53
 
 
-@rule("cni-broken", ERROR, "a node's network plugin is missing or fails")
+@POD_NETWORK.outage("cni-broken", "a node's network plugin is missing or fails")
 def cni_broken(facts: Facts) -> Iterator[Seen]:
     if reading.awaits_cni(facts) and facts.all(resources.NODES):
         what = "the nodes are NotReady until you install a network plugin, because the default one is disabled"
-        effects = (
-            link("node-not-ready", about=Failure.NO_NETWORK_PLUGIN),
-            link("dns-down", about=links.DNS),
-            link("pod-unschedulable", about=Failure.TAINTED),
-            link("rollout-stuck", at=(str(links.DNS),)),
-        )
-        yield Seen("cluster", what, remedy="install a CNI plugin", is_note=True, effects=effects)
+        yield Seen("cluster", what, remedy="install a CNI plugin", is_note=True, on=names(facts.machines))
         return
     failures = {}
     for node in facts.all(resources.NODES):
@@ -59,64 +50,24 @@ def cni_broken(facts: Facts) -> Iterator[Seen]:
         yield Seen(f"node/{name}", message, f"the network plugin fails on this node; {why}", remedy)
 
 
-def _lost_traffic(facts: Facts) -> list[Probe]:
-    """Return what pods have failed to reach. What their node cannot reach either has a finding of its own."""
-    of_nodes = (*facts.tried(Need.SERVICE, Outcome.FAILED), *facts.tried(Need.LOOKUP, Outcome.FAILED))
-    known = {(probe.machine, probe.subject) for probe in of_nodes}
-    return [one for one in facts.tried(Need.POD_TRAFFIC, Outcome.FAILED) if (one.machine, one.subject) not in known]
-
-
-@rule("pod-traffic-blocked", ERROR, "a node does not forward the packets of its pods")
-def _traffic_blocked(facts: Facts) -> Iterator[Seen]:
-    blocked = {one.machine: one for one in _lost_traffic(facts) if one.failure is Failure.NOT_FORWARDED}
-    effects = (link("pod-network-broken"), link("lookup-failed", "service-unreachable", about=Failure.TIMEOUT))
-    for probe in blocked.values():
-        why = "a node must pass on the packets of its pods, and that setting may be what stops them"
-        remedy = f"on {probe.machine}, change that setting, so that the node forwards the pod network's packets"
-        yield Seen(probe.machine, f"a pod cannot reach {probe.subject}: {probe.detail}", why, remedy, effects=effects)
-
-
-@rule("pod-network-broken", ERROR, "a pod cannot reach other pods or Services")
-def _network_broken(facts: Facts) -> Iterator[Seen]:
-    # Each connection may go to another endpoint, so a broken endpoint fails only some of them.
-    causes = (
-        link("machine-off", "machine-clock-wrong", "node-not-ready", "cni-broken", "dns-down", "corefile-invalid"),
-        link("kube-proxy-missing", "kube-proxy-crash-loop", "apiserver-unreachable", "apiserver-etcd-endpoint-wrong"),
-    )
-    for probe in {one.machine: one for one in _lost_traffic(facts)}.values():
-        why = "no NetworkPolicy of Kubernetes forbids it"
-        what = f"a pod cannot reach {probe.subject}: {probe.detail}"
-        yield Seen(probe.machine, what, why, causes=causes, about=(probe.failure,))
-
-
-@rule("corefile-invalid", ERROR, "CoreDNS refuses its Corefile, or detects a loop", POWERED)
+@COREFILE.outage("corefile-invalid", "CoreDNS refuses its Corefile, or detects a loop", POWERED)
 def corefile_invalid(facts: Facts, machine: Machine) -> Iterator[Seen]:
-    for container in machine.containers:
-        if container.name == "coredns" and container.namespace == "kube-system":
-            yield from _corefile_fault(facts, container)
-
-
-def _corefile_fault(facts: Facts, container: Container) -> Iterator[Seen]:
-    if container.state == "CONTAINER_EXITED":
-        told = "".join(container.log[-1:])
-        crashes = (link("pod-crash-loop", at=links.addon_places(facts, links.DNS)),)
-        if "plugin/loop" in told:
-            why = "CoreDNS has found that the queries which it forwards come back to it, so it exits"
-            remedy = "check the Corefile's forward lines, and the nameservers in the file of the kubelet's resolvConf"
-            yield Seen("kube-system/coredns", told, why, remedy, effects=crashes)
-        elif _COREFILE_ERROR.search(told) and not told.startswith("["):
-            if _OUTSIDE_COREFILE.search(told):
-                return
-            why = "CoreDNS refuses the Corefile, and exits at each start"
-            yield Seen(_COREFILE, told, why, _EDIT_COREFILE, effects=crashes)
-        return
-    reloads = [line for line in container.log if _RELOAD.search(line)]
-    if reloads and "failed" in reloads[-1]:
+    container = machine.container("coredns")
+    log = container.log if container else ()
+    told = "".join(log[-1:]) if machine.has_ended("coredns") else ""
+    reloads = [line for line in log if _RELOAD.search(line)]
+    if "plugin/loop" in told:
+        why = "CoreDNS has found that the queries which it forwards come back to it, so it exits"
+        remedy = "check the Corefile's forward lines, and the nameservers in the file of the kubelet's resolvConf"
+        yield Seen("kube-system/coredns", told, why, remedy)
+    elif _COREFILE_ERROR.search(told) and not told.startswith("[") and not _OUTSIDE_COREFILE.search(told):
+        yield Seen(_COREFILE, told, "CoreDNS refuses the Corefile, and exits at each start", _EDIT_COREFILE)
+    elif not told and reloads and "failed" in reloads[-1]:
         why = "CoreDNS still serves the Corefile from before the edit, and will not start again with this one"
-        yield Seen(_COREFILE, reloads[-1].removeprefix("[ERROR] "), why, _EDIT_COREFILE)
+        yield Seen(_COREFILE, reloads[-1].removeprefix("[ERROR] "), why, _EDIT_COREFILE, role=Role.FLAW)
 
 
-@rule("pod-without-cluster-dns", NOTE, "a pod asks its node's nameservers")
+@OBJECTS.note("pod-without-cluster-dns", "a pod asks its node's nameservers")
 def _without_cluster_dns(facts: Facts) -> Iterator[Seen]:
     """Mention one pod of each workload. Add-ons do without the cluster's DNS on purpose."""
     pods = {pod_states.owner_uid(pod): pod for pod in facts.all(resources.PODS) if pod_states.is_active(pod)}
@@ -126,18 +77,7 @@ def _without_cluster_dns(facts: Facts) -> Iterator[Seen]:
             yield Seen(pod_states.where(pod), what, cause.why, f"if it needs them, {cause.advice}")
 
 
-@rule("dns-upstream-failing", NOTE, "DNS cannot reach the server that it forwards to")
-def _upstream_failing(facts: Facts) -> Iterator[Seen]:
-    service = settings.dns_service(facts)
-    servers = set(map(meta.uid, reading.pods_of(facts, service))) if service else set()
-    lines = (line for (uid, _, _), log in facts.logs.items() if uid in servers for line in log)
-    failures = [line for line in lines if line.age_s < _RECENT_S and _FORWARD_ERROR.search(line.text)]
-    if failures:
-        what = f"the cluster's DNS gets no response from a server that it asks for outside names: {failures[-1].text}"
-        yield Seen("kube-system/coredns", what)
-
-
-@rule("node-port-taken", WARNING, "a node port is in use on the host")
+@HOST.warning("node-port-taken", "a node port is in use on the host")
 def port_taken(facts: Facts) -> Iterator[Seen]:
     for port in facts.surroundings.get("failedNodePorts") or ():
         where = f"node port {port['port']}/{port['protocol']}"
@@ -145,7 +85,7 @@ def port_taken(facts: Facts) -> Iterator[Seen]:
         yield Seen(where, "it does not respond on the host", port["error"], remedy)
 
 
-@rule("network-policies-without-effect", WARNING, "the kernel cannot enforce network policies")
+@OBJECTS.warning("network-policies-without-effect", "the kernel cannot enforce network policies")
 def policies_without_effect(facts: Facts) -> Iterator[Seen]:
     refusal = facts.surroundings.get("policyRefusal")
     if refusal and facts.all(resources.NETWORKPOLICIES):
@@ -185,7 +125,7 @@ def _covers(ports: Sequence[k8s.NetworkPolicyPort] | None, server: k8s.Pod, prot
     return not ports
 
 
-@rule("network-policy-blocks-dns", WARNING, "an egress policy does not allow DNS")
+@OBJECTS.warning("network-policy-blocks-dns", "an egress policy does not allow DNS")
 def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
     service = settings.dns_service(facts)
     servers = reading.pods_of(facts, service) if service else []
@@ -220,7 +160,7 @@ def _why_closed(facts: Facts, server: k8s.Pod, port: k8s.ServicePort) -> str | N
     return "its ingress rules match no pod that exists"
 
 
-@rule("network-policy-blocks-service", NOTE, "network policies let no pod use a Service", resources.SERVICES)
+@OBJECTS.note("network-policy-blocks-service", "network policies let no pod use a Service", resources.SERVICES)
 def _blocks_service(facts: Facts, service: k8s.Service) -> Iterator[Seen]:
     server = next(filter(pod_states.is_serving, reading.pods_of(facts, service)), None)
     if server is None or not (policies := pod_states.policies(facts, server, "Ingress")):

@@ -1,38 +1,37 @@
 """Pure: nodes as the API server knows them, and the addons every node relies on."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from kubette.api import hollow_nodes
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import links, reading, remedies, settings
-from kubette.tools.doctor.commands import ref, subject
-from kubette.tools.doctor.facts import Facts, Machine, Need
-from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Remedy, Seen, rule
-from kubette.tools.doctor.links import Topic, link
+from kubette.tools.doctor import parts, reading, remedies, settings
+from kubette.tools.doctor.commands import Ref, ref, subject
+from kubette.tools.doctor.facts import Facts, Machine, Need, names
+from kubette.tools.doctor.finding import POWERED, Part, Role, Seen
+from kubette.tools.doctor.parts import CONTROLLERS, DNS, NODE, OBJECTS, POD, POD_NETWORK, PROXY
+from kubette.tools.doctor.pod_states import is_serving
 
 _PRESSURES = ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable")
 _NO_REPORT = "no report of its kubelet arrives"
 STARTING_S = 20.0  # the time that a new pod, DaemonSet or namespace gets to start
 
 
-@rule("node-missing", ERROR, "a machine has joined, but has no Node")
-def missing(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered if facts.knows("nodes") else ():
-        own = machine.flags("kubelet").get("kubeconfig")
-        kubeconfigs = {own} if own else {settings.KUBELET_KUBECONFIG, "/var/lib/kubelet/kubeconfig"}
-        if kubeconfigs & machine.files.keys() and not facts.find(resources.NODES, machine.node_name):
-            is_refused = any("Unable to register" in line for line in machine.log("kubelet")[-20:])
-            can_register = kubeconfigs & settings.working_kubeconfigs(facts, machine) and not is_refused
-            why = "this machine has joined, but has no Node; a kubelet registers its node only when it starts"
-            remedy = remedies.register_node(machine) if can_register else "journalctl -u kubelet -n 20"
-            yield Seen(machine.name, f'nodes "{machine.node_name}" not found', why, remedy)
+@NODE.symptom("node-missing", "a machine has joined, but has no Node", POWERED)
+def missing(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    kubeconfigs = settings.kubelet_kubeconfigs(machine)
+    if kubeconfigs and facts.knows("nodes") and not facts.find(resources.NODES, machine.node_name):
+        is_refused = any("Unable to register" in line for line in machine.log("kubelet")[-20:])
+        can_register = kubeconfigs & settings.working_kubeconfigs(facts, machine) and not is_refused
+        why = "this machine has joined, but has no Node; a kubelet registers its node only when it starts"
+        remedy = remedies.register_node(machine) if can_register else "journalctl -u kubelet -n 20"
+        yield Seen(machine.name, f'nodes "{machine.node_name}" not found', why, remedy)
 
 
-@rule("node-not-ready", ERROR, "a node is NotReady", resources.NODES)
+@NODE.symptom("node-not-ready", "a node is NotReady", resources.NODES)
 def not_ready(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
     name = meta.key(node)
     ready = reading.condition(node, "Ready")
@@ -43,20 +42,18 @@ def not_ready(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
     machine = facts.machine_of(name)
     why = "its kubelet reports this itself" if ready.get("status") == "False" else _NO_REPORT
     remedy = ref("node", node).describe()
-    if machine and machine.state == "running":
+    if machine:
         remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
-    elif machine:
-        why = f"its machine is {machine.state}"
     elif state := meta.annotations(node).get(hollow_nodes.STATE_ANNOTATION):
         why = f"it has the annotation {hollow_nodes.STATE_ANNOTATION}={state}"
     elif facts.copy:
         why = "it was not Ready in the original, unless the unit hollow-nodes has stopped"
     elif hollow_nodes.LABEL not in meta.labels(node):
         why = "no machine has this node name"
-    yield Seen(f"node/{name}", what, why, remedy, about=(classify(message),), names_cause=why != _NO_REPORT)
+    yield Seen(f"node/{name}", what, why, remedy, names_cause=why != _NO_REPORT)
 
 
-@rule("node-cordoned", WARNING, "a node is cordoned", resources.NODES)
+@OBJECTS.warning("node-cordoned", "a node is cordoned", resources.NODES)
 def cordoned(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
     if get_in(node, "spec", "unschedulable"):
         name = meta.key(node)
@@ -66,7 +63,7 @@ def cordoned(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
         yield Seen(f"node/{name}", what, why, remedy)
 
 
-@rule("node-pressure", ERROR, "a node is short of memory, disk, processes or network", resources.NODES)
+@POD.error("node-pressure", "a node is short of memory, disk, processes or network", resources.NODES)
 def pressure(_: Facts, node: k8s.Node) -> Iterator[Seen]:
     for kind in _PRESSURES:
         condition = reading.condition(node, kind)
@@ -76,7 +73,7 @@ def pressure(_: Facts, node: k8s.Node) -> Iterator[Seen]:
             yield Seen(str(where), what, "the node reports this itself", where.describe())
 
 
-@rule("node-without-pod-cidr", ERROR, "a node has no range of pod addresses")
+@POD_NETWORK.outage("node-without-pod-cidr", "a node has no range of pod addresses")
 def pod_cidr(facts: Facts) -> Iterator[Seen]:
     flags = [machine.flags("kube-controller-manager") for machine in facts.control_planes]
     allocates = any(go_booleans.of_flag(each.get("allocate-node-cidrs")) for each in flags)
@@ -86,12 +83,8 @@ def pod_cidr(facts: Facts) -> Iterator[Seen]:
         if has_pod_network or (not allocates and (meta.is_condition_true(node, "Ready") or not facts.wants_cni)):
             continue  # Many network plugins manage the addresses themselves.
         if not get_in(node, "spec", "podCIDR") and reading.age_s(node, facts.now) > STARTING_S:
-            where = f"node/{meta.key(node)}"
-            effects = [link("node-not-ready", at=(where,), about=Failure.NO_NETWORK_PLUGIN)]
-            if not any(get_in(each, "spec", "podCIDR") for each in facts.all(resources.NODES)):
-                effects += [link("dns-down", about=links.DNS), link("pod-unschedulable", about=Failure.TAINTED)]
             why, remedy = _why_no_pod_cidr(facts, node, allocates)
-            yield Seen(where, "spec.podCIDR is not set", why, remedy, effects=tuple(effects))
+            yield Seen(f"node/{meta.key(node)}", "spec.podCIDR is not set", why, remedy, needs=(CONTROLLERS,))
 
 
 def _why_no_pod_cidr(facts: Facts, node: k8s.Node, allocates: bool) -> tuple[str, str]:
@@ -106,52 +99,39 @@ def _why_no_pod_cidr(facts: Facts, node: k8s.Node, allocates: bool) -> tuple[str
     return "kube-controller-manager has not given it a range of pod addresses", ""
 
 
-@rule("dns-down", ERROR, "the cluster's DNS is missing, scaled to 0 or not available")
+@DNS.symptom("dns-down", "the cluster's DNS is missing, scaled to 0 or not available")
 def dns_down(facts: Facts) -> Iterator[Seen]:
-    if not (facts.knows("services") and facts.knows("deployments")) or facts.works(Need.LOOKUP):
+    is_disabled = settings.field(settings.of_kubeadm(facts), "dns", "disabled")
+    if is_disabled or not (facts.knows("services") and facts.knows("deployments")) or facts.works(Need.LOOKUP):
         return
-    if settings.field(settings.of_kubeadm(facts), "dns", "disabled"):
-        return
-    what = ""
-    why = ""
-    about: tuple[Topic, ...] = ()
-    deployment = facts.find(resources.DEPLOYMENTS, "kube-system/coredns")
+    where = "kube-system/coredns"
+    deployment = facts.find(resources.DEPLOYMENTS, where)
     service = settings.dns_service(facts)
-    remedy: Remedy | str = "kubectl -n kube-system describe deployment coredns"
+    look = "kubectl -n kube-system describe deployment coredns"
     if service is None or deployment is None:
         what = 'deployments.apps "coredns" not found' if service else 'services "kube-dns" not found'
         why = "the cluster's DNS needs both a Service and the pods behind it"
-        remedy = remedies.install_dns(facts) or "apply the manifest of the cluster's DNS"
+        remedy = remedies.install_dns(facts) or "create it; see kubeadm init phase addon coredns --help"
+        yield _missing_addon(DNS, Seen(where, what, why, remedy))
     elif get_in(deployment, "spec", "replicas", default=1) == 0:
-        what = "coredns 0/0"
-        why = "it was scaled to 0"
-        remedy = remedies.scale_dns(facts) or remedy
-    elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
-        what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
-        why = "its pods do not become Ready"
-        about = (links.DNS,)  # Only this case can follow from another fault.
-    is_installed = service is not None and deployment is not None
-    if what and is_installed and not facts.wants_proxy and not facts.works(Need.SERVICE):
+        yield _missing_addon(DNS, Seen(where, "coredns 0/0", "it was scaled to 0", remedies.scale_dns(facts) or look))
+    elif get_in(deployment, "status", "availableReplicas") or reading.age_s(deployment, facts.now) <= STARTING_S:
+        return
+    elif not facts.wants_proxy and not facts.works(Need.SERVICE):
         what = "the proxy mode is none, so DNS waits until something replaces kube-proxy"
-        effects = (link("pod-not-ready", "rollout-stuck", at=links.addon_places(facts, links.DNS)),)
-        yield Seen("kube-system/coredns", what, why, "install a Service proxy", is_note=True, effects=effects)
-    elif what:
-        yield Seen("kube-system/coredns", what, why, remedy, about=about, names_cause=not about)
+        seen = Seen(where, what, remedy="install a Service proxy", is_note=True)
+        yield replace(seen, part=PROXY, role=Role.OUTAGE, on=names(facts.machines))
+    else:
+        what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
+        yield Seen(where, what, "its pods do not become Ready", look)
 
 
-@rule("kube-proxy-crash-loop", ERROR, "kube-proxy exits at each start", POWERED)
-def proxy_crashing(_: Facts, machine: Machine) -> Iterator[Seen]:
-    container = machine.container("kube-proxy")
-    if container and container.state == "CONTAINER_EXITED":
-        # A first run also ends when its pod is deleted, and its last error may then be an old one.
-        is_crash = container.attempt or "command failed" in "".join(container.log[-1:])
-        if is_crash and (told := reading.last_error(container.log[-2:])):
-            why = "kube-proxy has exited with this error, so the rules of this node no longer follow the Services"
-            remedy = "kubectl -n kube-system get configmap/kube-proxy daemonset/kube-proxy -o yaml"
-            yield Seen(machine.name, told, why, remedy, about=(classify(told),))
+def _missing_addon(part: Part, seen: Seen) -> Seen:
+    """Make a case one about an object, which can be judged even while the add-on's prerequisites are broken."""
+    return replace(seen, part=OBJECTS, role=Role.FLAW, explains=(part,))
 
 
-@rule("kube-proxy-missing", ERROR, "no kube-proxy runs on a node")
+@PROXY.symptom("kube-proxy-missing", "no kube-proxy runs on a node")
 def proxy_missing(facts: Facts) -> Iterator[Seen]:
     if not facts.knows("daemonsets") or facts.style != "kubeadm" or not facts.wants_proxy:
         return
@@ -160,7 +140,8 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
             return
         why = "nothing was found that keeps the nodes' rules for Services up to date"
         remedy = remedies.install_proxy(facts) or "install it; see kubeadm init phase addon kube-proxy --help"
-        yield Seen("kube-system/kube-proxy", 'daemonsets.apps "kube-proxy" not found', why, remedy, names_cause=True)
+        what = 'daemonsets.apps "kube-proxy" not found'
+        yield _missing_addon(PROXY, Seen("kube-system/kube-proxy", what, why, remedy))
         return
     pods = reading.system_pods(facts, "kube-proxy")
     running = {get_in(pod, "spec", "nodeName") for pod in pods if get_in(pod, "status", "phase") == "Running"}
@@ -170,18 +151,13 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
         is_old = reading.age_s(node, facts.now) > STARTING_S
         if name in lacking and is_old and meta.is_condition_true(node, "Ready"):
             why = "this node's rules do not follow the Services"
-            yield Seen(f"node/{name}", "kube-proxy: no running pod", why, links.PROXY.describe())
+            look = Ref("daemonset", "kube-proxy", "kube-system").describe()
+            yield Seen(f"node/{name}", "kube-proxy: no running pod", why, look, needs=(CONTROLLERS, parts.SCHEDULING))
 
 
 def _has_own_proxy(facts: Facts) -> bool:
     """Return whether Services work, and something runs that can keep their rules current. Old rules work too."""
-    if not facts.works(Need.SERVICE):
-        return False
-    if any(machine.runs("kube-proxy") for machine in facts.powered):
-        return True
-    for pod in facts.all(resources.PODS):
-        is_daemon = any(owner["kind"] in ("DaemonSet", "Node") for owner in meta.owner_references(pod))
-        is_on_host = get_in(pod, "spec", "hostNetwork") and meta.labels(pod).get("tier") != "control-plane"
-        if is_daemon and is_on_host and meta.is_condition_true(pod, "Ready") and not meta.is_being_deleted(pod):
-            return True
-    return False
+    on_hosts = [pod for pod in facts.all(resources.PODS) if pod["spec"].get("hostNetwork") and is_serving(pod)]
+    owners = [meta.controller_of(pod) for pod in on_hosts if meta.labels(pod).get("tier") != "control-plane"]
+    has_daemon = any(owner and owner["kind"] in ("DaemonSet", "Node") for owner in owners)
+    return facts.works(Need.SERVICE) and (has_daemon or any(machine.runs("kube-proxy") for machine in facts.powered))

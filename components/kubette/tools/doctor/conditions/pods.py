@@ -9,8 +9,8 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.failures import classify
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, rule
+from kubette.tools.doctor.finding import Seen
+from kubette.tools.doctor.parts import OBJECTS, POD, WORKLOAD, needed_by
 
 _STUCK_S = 30.0
 _OUT_OF_SERVICE = "node.kubernetes.io/out-of-service with the effect NoExecute, which releases its pods and volumes"
@@ -27,7 +27,7 @@ def _waiting(facts: Facts, *reasons: str) -> Iterator[tuple[k8s.Pod, k8s.Contain
             yield pod, status, waiting
 
 
-@rule("pod-image-not-found", ERROR, "a pod's image cannot be pulled")
+@OBJECTS.error("pod-image-not-found", "a pod's image cannot be pulled")
 def image(facts: Facts) -> Iterator[Seen]:
     for pod, status, waiting in _waiting(facts, *_PULL_FAILURES):
         wanted = status.get("image") or ""
@@ -55,7 +55,7 @@ def _missing_object(facts: Facts, pod: k8s.Pod, message: str) -> str | None:
     return None
 
 
-@rule("pod-config-missing", ERROR, "a container lacks a ConfigMap, a Secret or a setting")
+@OBJECTS.error("pod-config-missing", "a container lacks a ConfigMap, a Secret or a setting")
 def config_error(facts: Facts) -> Iterator[Seen]:
     for pod, status, waiting in _waiting(facts, "CreateContainerConfigError", "CreateContainerError"):
         message = waiting.get("message") or ""
@@ -63,7 +63,7 @@ def config_error(facts: Facts) -> Iterator[Seen]:
         yield Seen(pod_states.where(pod), f"{waiting['reason']}: {message}", why, pod_states.describe(pod))
 
 
-@rule("pod-hook-waiting", WARNING, "a postStart hook does not return")
+@POD.warning("pod-hook-waiting", "a postStart hook does not return")
 def _hook_waiting(facts: Facts) -> Iterator[Seen]:
     for pod, status, waiting in _waiting(facts, *_STARTING):
         has_hook = get_in(pod_states.container_of(pod, status), "lifecycle", "postStart")
@@ -74,7 +74,7 @@ def _hook_waiting(facts: Facts) -> Iterator[Seen]:
             yield Seen(pod_states.where(pod), waiting["reason"], why, "let the hook return")
 
 
-@rule("pod-volume-missing", ERROR, "a pod's volume or sandbox cannot be set up")
+@POD.error("pod-volume-missing", "a pod's volume or sandbox cannot be set up")
 def mount(facts: Facts) -> Iterator[Seen]:
     pending = {meta.key(pod): pod for pod, _, _ in _waiting(facts, *_STARTING)}
     seen = {}
@@ -87,20 +87,15 @@ def mount(facts: Facts) -> Iterator[Seen]:
             # Each attempt has a new sandbox, whose id would make the same failure look like another.
             key = (pod_states.where(pod), _SANDBOX_ID.sub("", message.removeprefix("(combined from similar events): ")))
             what = f"{event['reason']}: {message}"
-            seen[key] = Seen(pod_states.where(pod), what, why, pod_states.describe(pod), about=(classify(message),))
+            seen[key] = Seen(pod_states.where(pod), what, why, pod_states.describe(pod), needs=needed_by(pod))
     yield from seen.values()
 
 
-@rule("pod-stuck-terminating", WARNING, "a pod is stuck in Terminating", resources.PODS)
+@WORKLOAD.warning("pod-stuck-terminating", "a pod is stuck in Terminating", resources.PODS)
 def stuck_terminating(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     metadata = pod["metadata"]
     due = reading.moment(metadata.get("deletionTimestamp"))
-    waited_s = facts.now - due + metadata.get("deletionGracePeriodSeconds", 0)
-    if due > facts.now and waited_s > _STUCK_S:
-        why = f"its grace period lasts another {due - facts.now:.0f} s"
-        remedy = "check that its program exits on SIGTERM, and that its preStop hook returns"
-        yield Seen(pod_states.where(pod), f"it is Terminating, and {why}", why, remedy, is_note=True)
-    elif due and facts.now - due > _STUCK_S:
+    if due and facts.now - due > _STUCK_S:
         node = get_in(pod, "spec", "nodeName")
         ready = reading.condition(facts.find(resources.NODES, node or "") or {}, "Ready")
         why = "its node is Ready, and no finalizer holds it"

@@ -9,8 +9,8 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import commands, log_causes, pod_states, reading
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, LogLine
-from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, rule
-from kubette.tools.doctor.links import link
+from kubette.tools.doctor.finding import Seen
+from kubette.tools.doctor.parts import OBJECTS, POD, needed_by, spoilt_by
 
 _RECENT_S = 45.0  # Most clients try again within this time.
 _WAITING_S = 30.0
@@ -87,7 +87,10 @@ def _why_ended(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> log_c
         why = "it has ended without an error, but its restart policy expects it to keep running"
         return log_causes.Cause(why, f"give it a command that keeps running, or use a Job: {command}")
     log = _log(facts, pod, status, runs_ago=1 if "running" in status.get("state", {}) else 0)
-    line = log_causes.telling_line(log) or log_causes.shortened(message)
+    # The first rounds of a crash loop are so quick that the kubelet may have removed that log already.
+    listed = (each for machine in facts.powered for each in machine.containers if each.pod == meta.name(pod))
+    later = next((each.log for each in listed if each.name == status["name"]), ())
+    line = log_causes.telling_line(log) or log_causes.shortened(message or log_causes.most_telling(later))
     return _with_quote(facts, pod, line, log_causes.Cause("its program has failed", command))
 
 
@@ -137,7 +140,7 @@ def _is_init(pod: k8s.Pod, status: k8s.ContainerStatus) -> bool:
     return any(each.get("restartPolicy") != "Always" for each in own)
 
 
-@rule("pod-crash-loop", ERROR, "a container exits after each start", pod_states.containers)
+@POD.error("pod-crash-loop", "a container exits after each start", pod_states.containers)
 def crash_loop(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     # The control plane's pods are diagnosed from their machine's files, which show more.
     is_control_plane = facts.style == "kubeadm" and meta.labels(pod).get("component") in CONTROL_PLANE
@@ -145,10 +148,11 @@ def crash_loop(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Itera
         reason = get_in(status, "state", "waiting", "reason") or "Restarting"
         what = f"{reason}: {_ending(status)}; it was started {status.get('restartCount', 0) + 1} times"
         cause = _why_ended(facts, pod, status)
-        yield Seen(pod_states.where(pod), what, cause.why, cause.advice)
+        explains = spoilt_by(meta.labels(pod).get("k8s-app", ""))
+        yield Seen(pod_states.where(pod), what, cause.why, cause.advice, needs=needed_by(pod), explains=explains)
 
 
-@rule("pod-not-ready", WARNING, "a pod's readiness probe fails", pod_states.reported)
+@POD.warning("pod-not-ready", "a pod's readiness probe fails", pod_states.reported)
 def not_ready(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     ready = reading.condition(pod, "Ready")
     waits = any(get_in(status, "state", "waiting") for status in reading.container_statuses(pod))
@@ -163,23 +167,25 @@ def not_ready(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
         return  # Its probes succeed, so that event is old.
     elif facts.copy and not told:
         told = ready.get("message", "")  # Nothing probes the pod here, and a dump has no events.
-    if told:
-        where = pod_states.where(pod)
-        causes = (link("pod-crash-loop", "pod-liveness-failing", at=(where,)),)
-        yield Seen(where, f"Running, not Ready: {told}", why, pod_states.describe(pod), causes=causes)
+    statuses = reading.container_statuses(pod)
+    if told and not any(_is_looping(facts, pod, each) or _recent_killing(facts, pod, each) for each in statuses):
+        what = f"Running, not Ready: {told}"
+        yield Seen(pod_states.where(pod), what, why, pod_states.describe(pod), names_cause=False, needs=needed_by(pod))
 
 
-@rule("pod-liveness-failing", WARNING, "a pod is killed by its liveness or startup probe", pod_states.containers)
-def restarting(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
-    """Report a container that a probe has killed, until it has lived twice as long as the last time."""
-    if _is_looping(facts, pod, status) or meta.namespace(pod) == "kube-system":
-        return
+def _recent_killing(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> log_causes.Cause | None:
+    """Return the probe that has killed a container, until that has lived twice as long as the last time."""
     is_young = _running_s(facts, status) <= min(2 * _lived_s(status), _TRIAL_S)
-    if is_young and (cause := _killing_probe(facts, pod, status)):
+    return _killing_probe(facts, pod, status) if is_young and meta.namespace(pod) != "kube-system" else None
+
+
+@POD.warning("pod-liveness-failing", "a pod is killed by its liveness or startup probe", pod_states.containers)
+def restarting(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
+    if not _is_looping(facts, pod, status) and (cause := _recent_killing(facts, pod, status)):
         yield Seen(pod_states.where(pod), f"{_ending(status)}, and was restarted", cause.why, cause.advice)
 
 
-@rule("pod-init-waiting", WARNING, "an init container does not finish", pod_states.containers)
+@POD.warning("pod-init-waiting", "an init container does not finish", pod_states.containers)
 def _init_waiting(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     if _is_init(pod, status) and _running_s(facts, status) > _WAITING_S:
         what = f"Init: {status['name']} has been running for {_running_s(facts, status):.0f} s"
@@ -204,7 +210,7 @@ def _failed_pods(facts: Facts) -> list[k8s.Pod]:
     return sorted((pod for pod in failed if not meta.is_being_deleted(pod)), key=meta.creation_timestamp)
 
 
-@rule("job-failed", WARNING, "a Job has failed")
+@OBJECTS.warning("job-failed", "a Job has failed")
 def _job_failed(facts: Facts) -> Iterator[Seen]:
     """Report failed Jobs. Of a CronJob's, only the last one that has finished counts."""
     jobs = sorted(facts.all(resources.JOBS), key=meta.creation_timestamp)
@@ -221,7 +227,7 @@ def _job_failed(facts: Facts) -> Iterator[Seen]:
         yield Seen(str(name), f"{failure.get('reason')}: {failure.get('message')}", cause.why, cause.advice)
 
 
-@rule("pod-held-by-sidecar", NOTE, "one container keeps a pod from completing", pod_states.containers)
+@POD.note("pod-held-by-sidecar", "one container keeps a pod from completing", pod_states.containers)
 def _held_by_sidecar(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     ended = get_in(status, "state", "terminated") or {}
     done_s = facts.now - reading.moment(ended.get("finishedAt")) if ended.get("reason") == "Completed" else 0
@@ -229,11 +235,11 @@ def _held_by_sidecar(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) ->
     may_end = not _is_init(pod, status) and pod["spec"].get("restartPolicy") != "Always"
     if done_s > _WAITING_S and others and may_end:
         what = f"container {status['name']} has completed, but container {others[0]} still runs"
-        remedy = "if that is a sidecar, move it to initContainers, with restartPolicy: Always"
+        remedy = "if that is a sidecar, declare it in initContainers, with restartPolicy: Always"
         yield Seen(pod_states.where(pod), what, remedy=remedy)
 
 
-@rule("pod-failed", NOTE, "a pod has failed or was evicted")
+@OBJECTS.note("pod-failed", "a pod has failed or was evicted")
 def _pod_failed(facts: Facts) -> Iterator[Seen]:
     """Mention the newest failed pod of each owner. It stays in the API long after its cause has gone."""
     for owner, pod in {pod_states.owner_uid(pod): pod for pod in _failed_pods(facts)}.items():
@@ -241,16 +247,3 @@ def _pod_failed(facts: Facts) -> Iterator[Seen]:
         if not get_in(job, "status", "conditions"):
             cause = _why_failed(facts, pod)
             yield Seen(pod_states.where(pod), f"it has failed: {cause.why}", cause.why, cause.advice)
-
-
-@rule("pod-logs-error", NOTE, "a running program lacks a permission or a Service", pod_states.containers)
-def _logs_error(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
-    """Mention a running program that the cluster refuses something. The refusal may be intended, or already mended."""
-    if "running" not in status.get("state", {}) or _is_init(pod, status) or _is_looping(facts, pod, status):
-        return
-    for line in reversed(_log(facts, pod, status)):
-        if line.age_s < _RECENT_S and (cause := log_causes.in_cluster(facts, pod, line.text)):
-            what = f"{cause.why}; {line.age_s:.0f} s ago its log said: {log_causes.shortened(line.text)}"
-            causes = (link("client-refused"),) if meta.namespace(pod) == "kube-system" else ()
-            yield Seen(pod_states.where(pod), what, cause.why, cause.advice, causes=causes)
-            break

@@ -9,10 +9,12 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import NOTE, WARNING, Seen, rule
+from kubette.tools.doctor.finding import Seen
+from kubette.tools.doctor.parts import OBJECTS
 
 _YOUNG_S = 5.0  # The objects of one file are created one after the other.
 _BUILT_IN = [each for each in vars(resources).values() if isinstance(each, resources.Resource)]
+_BUILT_IN_LABEL = "kubernetes.io/bootstrapping"
 _GROUPS = {each.group for each in _BUILT_IN}
 
 
@@ -36,28 +38,19 @@ def _ingresses(facts: Facts) -> list[k8s.Ingress]:
     return [each for each in facts.all(resources.INGRESSES) if _settled(facts, each)]
 
 
-@rule("ingress-unserved", WARNING, "no controller serves an Ingress")
-def _ingress_unserved(facts: Facts) -> Iterator[Seen]:
+@OBJECTS.warning("ingress-unserved", "no controller serves an Ingress", _ingresses)
+def _ingress_unserved(facts: Facts, ingress: k8s.Ingress) -> Iterator[Seen]:
     classes = [meta.name(each) for each in facts.all(resources.INGRESSCLASSES)]
-    for ingress in _ingresses(facts):
-        wanted = ingress["spec"].get("ingressClassName") or meta.annotations(ingress).get("kubernetes.io/ingress.class")
-        if wanted in classes or get_in(ingress, "status", "loadBalancer", "ingress"):
-            continue
-        where = ref("ingress", ingress)
-        if not classes:
-            remedy = "install an ingress controller; see kubette addon enable --help"
-            yield Seen(str(where), "it has no address; the cluster has no IngressClass", remedy=remedy, is_note=True)
-            continue
+    wanted = ingress["spec"].get("ingressClassName") or meta.annotations(ingress).get("kubernetes.io/ingress.class")
+    where = str(ref("ingress", ingress))
+    if wanted in classes or get_in(ingress, "status", "loadBalancer", "ingress"):
+        return
+    if classes:
         why = f"its class {wanted} does not exist" if wanted else "it names no class"
-        remedy = f"set its ingressClassName to {' or '.join(classes)}"
-        yield Seen(str(where), "it has no address", why, remedy)
-
-
-def _backends(ingress: k8s.Ingress) -> Iterator[k8s.IngressServiceBackend]:
-    backends = [get_in(ingress, "spec", "defaultBackend", "service")]
-    for entry in ingress["spec"].get("rules") or ():
-        backends += [get_in(path, "backend", "service") for path in get_in(entry, "http", "paths") or ()]
-    return filter(None, backends)
+        yield Seen(where, "it has no address", why, f"set its ingressClassName to {' or '.join(classes)}")
+    else:
+        remedy = "install an ingress controller; see kubette addon enable --help"
+        yield Seen(where, "it has no address; the cluster has no IngressClass", remedy=remedy, is_note=True)
 
 
 def _backend_fault(facts: Facts, namespace: str, backend: k8s.IngressServiceBackend) -> str | None:
@@ -72,11 +65,14 @@ def _backend_fault(facts: Facts, namespace: str, backend: k8s.IngressServiceBack
     return f"the Service {backend['name']} has no port {wanted}, but only {offered}"
 
 
-@rule("ingress-broken", WARNING, "an Ingress names a missing Service, port or Secret", _ingresses)
+@OBJECTS.warning("ingress-broken", "an Ingress names a missing Service, port or Secret", _ingresses)
 def _ingress_broken(facts: Facts, ingress: k8s.Ingress) -> Iterator[Seen]:
     where = ref("ingress", ingress)
     namespace = meta.namespace(ingress)
-    for backend in _backends(ingress):
+    backends = [get_in(ingress, "spec", "defaultBackend", "service")]
+    for entry in ingress["spec"].get("rules") or ():
+        backends += [get_in(path, "backend", "service") for path in get_in(entry, "http", "paths") or ()]
+    for backend in filter(None, backends):
         if why := _backend_fault(facts, namespace, backend):
             yield Seen(str(where), "one of its backends gets no requests", why, where.describe())
     for name in filter(None, (each.get("secretName") for each in ingress["spec"].get("tls") or ())):
@@ -84,16 +80,12 @@ def _ingress_broken(facts: Facts, ingress: k8s.Ingress) -> Iterator[Seen]:
             yield Seen(str(where), "it cannot be served with its own certificate", why, where.describe())
 
 
-def _is_built_in(obj: Object) -> bool:
-    return "kubernetes.io/bootstrapping" in meta.labels(obj)
-
-
-@rule("binding-dangling", NOTE, "a binding names a missing role or service account")
+@OBJECTS.note("binding-dangling", "a binding names a missing role or service account")
 def _binding_dangling(facts: Facts) -> Iterator[Seen]:
     for kind in ("rolebinding", "clusterrolebinding"):
         for binding in facts.listed(f"{kind}s"):
             # The built-in bindings name the accounts of controllers that may never run.
-            if _is_built_in(binding) or not _settled(facts, binding):
+            if _BUILT_IN_LABEL in meta.labels(binding) or not _settled(facts, binding):
                 continue
             namespace = meta.namespace(binding)
             role = binding["roleRef"]
@@ -119,17 +111,17 @@ def _misspelt(groups: Sequence[str], resource: str) -> str | None:
     return f'its rule for "{name}" grants nothing, because that is "{right.resource}" in the group "{right.group}"'
 
 
-@rule("role-rule-void", NOTE, "a role misspells a resource or its API group")
+@OBJECTS.note("role-rule-void", "a role misspells a resource or its API group")
 def _rule_void(facts: Facts) -> Iterator[Seen]:
     for kind in ("role", "clusterrole"):
         for role in facts.listed(f"{kind}s"):
-            for each in () if _is_built_in(role) else role.get("rules") or ():
+            for each in () if _BUILT_IN_LABEL in meta.labels(role) else role.get("rules") or ():
                 faults = (_misspelt(each.get("apiGroups") or (), resource) for resource in each.get("resources") or ())
                 if why := next(filter(None, faults), None):
                     yield Seen(str(ref(kind, role)), why, remedy="correct the rule's resources or apiGroups")
 
 
-@rule("sub-path-missing", WARNING, "a subPath names no key of its ConfigMap or Secret", pod_states.containers)
+@OBJECTS.warning("sub-path-missing", "a subPath names no key of its ConfigMap or Secret", pod_states.containers)
 def _sub_path_missing(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
     for mount in pod_states.container_of(pod, status).get("volumeMounts") or ():
@@ -149,11 +141,3 @@ def _files(facts: Facts, namespace: str, volume: k8s.Volume) -> list[str]:
         return [*config_map.get("data", ()), *config_map.get("binaryData", ())]
     secret = facts.find(resources.SECRETS, f"{namespace}/{get_in(volume, 'secret', 'secretName')}")
     return list(secret.get("data", ())) if secret else []
-
-
-@rule("pod-names-missing", NOTE, "a StatefulSet names a missing Service", resources.STATEFULSETS)
-def _pod_names_missing(facts: Facts, owner: k8s.StatefulSet) -> Iterator[Seen]:
-    name = owner["spec"].get("serviceName")
-    if name and _settled(facts, owner) and (why := absence(facts, "Service", meta.namespace(owner), name)):
-        remedy = "if they need names, create a headless Service with the name that serviceName gives"
-        yield Seen(str(ref("statefulset", owner)), f"its pods have no names in DNS, because {why}", remedy=remedy)

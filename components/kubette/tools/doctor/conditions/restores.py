@@ -1,27 +1,36 @@
-"""Pure: components that still have the caches from before a restore of etcd.
+"""Pure: what a restore of etcd by hand leaves behind: another cluster's data, or the caches from before it.
 
-The API servers come first. Only with fresh lists can the doctor see whether the data is another cluster's, whose pods
-a restarted kubelet would run.
+The API servers come before their clients. Only with fresh lists can the doctor see whether the data is another
+cluster's, whose pods a restarted kubelet would run.
 """
 
+import re
 from collections.abc import Iterator
 
-from kubette.tools.doctor import links, remedies
-from kubette.tools.doctor.conditions import certificates, foreign_data, host, kubelets, machines, static_pods
+from kubette.tools.doctor import evidence, remedies
 from kubette.tools.doctor.facts import Facts, Machine
-from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, Seen, rule, rules_of
-from kubette.tools.doctor.links import link
+from kubette.tools.doctor.finding import CONTROL_PLANES, Seen
+from kubette.tools.doctor.parts import API, CACHES, OBJECTS, OWN_DATA, WATCHES
 
-_CACHES = "apiserver-stale-after-restore"
-_WATCHES = "clients-stale-after-restore"
 _CAUSE = "etcd was restored without --bump-revision and --mark-compacted"
-_OF_DATA = (foreign_data.ID, *links.ETCD_OUTAGES)
-# These rules judge files and processes. The others judge objects, which stale components leave in any state.
-_OF_MACHINES = tuple(each.id for each in rules_of(host, machines, kubelets, static_pods, certificates))
-_OF_OBJECTS = link(sparing=(_CACHES, *_OF_DATA, *_OF_MACHINES))
+_COMPONENT = re.compile(r"^system:(node:|kube-)|:(kube-proxy|coredns)$")
+_DANGER = (
+    "the API server calls that cluster's webhooks, and each node that is registered runs its pods with its Secrets; "
+    "restarting a kubelet or the cluster, adding the encryption key or removing a webhook lets more of them run"
+)
 
 
-@rule(_CACHES, ERROR, "an API server has its caches from before a restore of etcd", CONTROL_PLANES)
+@OWN_DATA.outage("etcd-foreign-data", "etcd holds another cluster's data")
+def foreign_data(facts: Facts) -> Iterator[Seen]:
+    if proof := evidence.foreign_data(facts):
+        remedy = (
+            f"do not repair this cluster, but restore one of its own backups (see kubette restore --help), or point "
+            f"{proof.thing} at its previous data directory; to look at the snapshot safely, make a copy with --from"
+        )
+        yield Seen("etcd", proof.observation, _DANGER, remedy)
+
+
+@CACHES.outage("apiserver-stale-after-restore", "an API server has caches from before a restore", CONTROL_PLANES)
 def _caches(_: Facts, machine: Machine) -> Iterator[Seen]:
     stale = machine.staleness
     if stale is None or stale.clients:
@@ -31,14 +40,10 @@ def _caches(_: Facts, machine: Machine) -> Iterator[Seen]:
         what = f"its lists and watches are at revision {stale.seen_revision}, but etcd is at {stale.etcd_revision}"
     why = f"{_CAUSE}, and the API server was not restarted; ask again afterwards, because its clients may be stale too"
     remedy = remedies.restart_components(machine, ["kube-apiserver"]) or "restart the API server"
-    yield Seen(machine.name, what, why, remedy, causes=(link(*_OF_DATA),), effects=(_OF_OBJECTS,))
+    yield Seen(machine.name, what, why, remedy, on=(machine.name,), explains=(API,))
 
 
-def _is_component(user: str) -> bool:
-    return user.startswith(("system:node:", "system:kube-")) or user.endswith((":kube-proxy", ":coredns"))
-
-
-@rule(_WATCHES, ERROR, "clients have their caches from before a restore of etcd")
+@WATCHES.outage("clients-stale-after-restore", "clients have their caches from before a restore of etcd")
 def _watches(facts: Facts) -> Iterator[Seen]:
     reports = [stale for machine in facts.control_planes if (stale := machine.staleness) and stale.clients]
     if not reports:
@@ -48,7 +53,7 @@ def _watches(facts: Facts) -> Iterator[Seen]:
     current = max(stale.etcd_revision for stale in reports)
     what = f"etcd is at revision {current}, but these wait for revisions up to {seen}: {', '.join(clients)}"
     why = f"{_CAUSE}, and they were not restarted, so they see no changes"
-    has_components = any(map(_is_component, clients))
-    remedy = remedies.restart_api_clients(facts) if has_components else None
-    effects = (_OF_OBJECTS,) if has_components else ()
-    yield Seen("etcd", what, why, remedy or "restart those programs", causes=(link(*_OF_DATA),), effects=effects)
+    if any(map(_COMPONENT.search, clients)):
+        yield Seen("etcd", what, why, remedies.restart_api_clients(facts) or "restart those programs")
+    else:
+        yield Seen("etcd", what, why, "restart those programs", part=OBJECTS)

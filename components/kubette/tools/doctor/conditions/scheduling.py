@@ -1,5 +1,6 @@
 """Pure: finds why a pod has no node."""
 
+import itertools
 import re
 from collections.abc import Iterator
 
@@ -9,16 +10,13 @@ from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.failures import classify
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, rule
-from kubette.tools.doctor.links import link
+from kubette.tools.doctor.finding import Seen
+from kubette.tools.doctor.parts import PLACEMENT, POD_NETWORK, WORKLOAD
 
 UNSCHEDULED_S = 10.0
-_USER_PRIORITY_MAX = 1_000_000_000
-_OF_ROOM = "anti-affinity|free ports|Insufficient|Too many pods|ReadWriteOncePod"
 
 
-@rule("pod-unschedulable", ERROR, "a pod fits on no node", resources.PODS)
+@PLACEMENT.error("pod-unschedulable", "a pod fits on no node", resources.PODS)
 def unschedulable(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     scheduled = reading.condition(pod, "PodScheduled")
     if get_in(pod, "status", "phase") != "Pending" or scheduled.get("reason") != "Unschedulable":
@@ -30,43 +28,11 @@ def unschedulable(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     strict = [taint for taint in found if taint["effect"] != "PreferNoSchedule"]
     if keys := sorted({taint["key"] for taint in strict if not taints.tolerates(pod, taint)}):
         reasons.append(f"it does not tolerate these taints: {', '.join(keys)}")
-    if re.search(_OF_ROOM, message) and (deployment := _surging(facts, pod)):
-        reasons.append(f"deployment/{deployment} still has all its old pods")
-    why = "; ".join([f"the scheduler says: {', '.join(_reasons(message))}", *reasons])
-    where = pod_states.where(pod)
-    if "free ports" in message and (winner := _outranking(facts, pod)):
-        what = f"it is Pending, and {pod_states.where(winner)} has its hostPort and a higher priority"
-        yield Seen(where, what, why, "kubectl get priorityclasses", is_note=True)
-    else:
-        yield Seen(where, f"Pending: {message}", why, pod_states.describe(pod), about=(classify(message),))
-
-
-@rule("replicas-exceed-nodes", WARNING, "a workload has more replicas than nodes")
-def _replicas_exceed_nodes(facts: Facts) -> Iterator[Seen]:
-    serving = {pod_states.owner_uid(pod) for pod in facts.all(resources.PODS) if pod_states.is_serving(pod)}
-    for pod in facts.all(resources.PODS):
-        message = pod_states.scheduler_says(pod)
-        reasons = [reason for reason in _reasons(message) if not re.search("taint|node affinity/selector", reason)]
-        is_only_reason = reasons and all("anti-affinity" in reason for reason in reasons)
-        rules = get_in(pod, "spec", "affinity", "podAntiAffinity", "requiredDuringSchedulingIgnoredDuringExecution")
-        repels_itself = any(pod_states.is_selected(pod, pod, term.get("labelSelector") or {}) for term in rules or ())
-        if is_only_reason and repels_itself and pod_states.owner_uid(pod) in serving and not _surging(facts, pod):
-            where = pod_states.where(pod)
-            why = "its replicas must keep apart, and anti-affinity rules out every node that could take it"
-            remedy = "add a node, lower the replicas, or make the anti-affinity a preferred one"
-            yield Seen(where, f"Pending: {message}", why, remedy, effects=(link("pod-unschedulable", at=(where,)),))
-
-
-def _surging(facts: Facts, pod: k8s.Pod) -> str | None:
-    """Return the Deployment that rolls this pod out while all its old pods are still there."""
-    replica_set = next((each for each in facts.all(resources.REPLICASETS) if meta.is_controlled_by(pod, each)), None)
-    for deployment in facts.all(resources.DEPLOYMENTS):
-        if replica_set and meta.is_controlled_by(replica_set, deployment):
-            status = deployment.get("status") or {}
-            old = status.get("replicas", 0) - status.get("updatedReplicas", 0)
-            if min(old, status.get("availableReplicas", 0)) >= deployment["spec"].get("replicas", 1):
-                return meta.name(deployment)
-    return None
+    # What follows the first sentence is about preemption.
+    says = re.sub(r"^\d+/\d+ nodes are available: ", "", message).partition(". ")[0].removesuffix(".")
+    why = "; ".join([f"the scheduler says: {says}", *reasons])
+    needs = (POD_NETWORK,) if "node.kubernetes.io/not-ready" in keys else ()
+    yield Seen(pod_states.where(pod), f"Pending: {message}", why, pod_states.describe(pod), needs=needs)
 
 
 def _impossible_wishes(facts: Facts, pod: k8s.Pod) -> Iterator[str]:
@@ -82,35 +48,19 @@ def _impossible_wishes(facts: Facts, pod: k8s.Pod) -> Iterator[str]:
             yield f"it requests {amount} of {name}, but the largest node has {max(offers)}"
 
 
-def _outranking(facts: Facts, pod: k8s.Pod) -> k8s.Pod | None:
-    """Return a pod that has this one's hostPort because the user has ranked it higher."""
-    wanted = {port["hostPort"] for port in reading.declared_ports([pod]) if port.get("hostPort")}
-    for other in facts.all(resources.PODS):
-        is_higher = pod["spec"].get("priority", 0) < other["spec"].get("priority", 0) <= _USER_PRIORITY_MAX
-        if is_higher and other["spec"].get("nodeName"):
-            if any(port.get("hostPort") in wanted for port in reading.declared_ports([other])):
-                return other
-    return None
-
-
-def _reasons(message: str) -> list[str]:
-    """Split a scheduler's message into its reasons. What follows the first sentence is about preemption."""
-    sentence = re.sub(r"^\d+/\d+ nodes are available: ", "", message).partition(". ")[0]
-    return re.split(r", (?=\d+ )", sentence.removesuffix("."))
-
-
 def _volume_places(facts: Facts, pod: k8s.Pod) -> Iterator[str]:
     """Say to which nodes the pod's volumes tie it. The scheduler gives only its first reason for each node."""
     for name in volumes.claims_of(pod):
         claim = facts.find(resources.PERSISTENTVOLUMECLAIMS, f"{meta.namespace(pod)}/{name}")
         volume = facts.find(resources.PERSISTENTVOLUMES, get_in(claim, "spec", "volumeName") or "")
-        if terms := get_in(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms"):
-            nodes = [_with_state(node) for node in facts.all(resources.NODES) if _is_selected(node, terms)]
+        terms = get_in(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms") or ()
+        pairs = itertools.product(facts.all(resources.NODES), terms)
+        fitting = (
+            node for node, term in pairs if node_selectors.term_matches(term, meta.labels(node), meta.name(node))
+        )
+        nodes = sorted(set(map(_with_state, fitting)))
+        if terms:
             yield f"the volume of its claim {name} is only on {', '.join(nodes) or 'a node that does not exist'}"
-
-
-def _is_selected(node: k8s.Node, terms: list[k8s.NodeSelectorTerm]) -> bool:
-    return any(node_selectors.term_matches(term, meta.labels(node), meta.name(node)) for term in terms)
 
 
 def _with_state(node: k8s.Node) -> str:
@@ -119,7 +69,7 @@ def _with_state(node: k8s.Node) -> str:
     return meta.name(node) if meta.is_condition_true(node, "Ready") else f"{meta.name(node)} (NotReady)"
 
 
-@rule("pod-not-noticed", ERROR, "no scheduler processes a pod", resources.PODS)
+@WORKLOAD.symptom("pod-not-noticed", "no scheduler processes a pod", resources.PODS)
 def unnoticed(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     spec = pod.get("spec") or {}
     if gates := spec.get("schedulingGates"):

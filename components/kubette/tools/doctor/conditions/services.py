@@ -1,6 +1,7 @@
 """Pure: finds Services that lead nowhere."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
@@ -10,8 +11,8 @@ from kubette.tools.doctor import commands, reading, settings
 from kubette.tools.doctor.commands import Ref, ref
 from kubette.tools.doctor.facts import Facts, Need, Outcome
 from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, rule
-from kubette.tools.doctor.links import link
+from kubette.tools.doctor.finding import Role, Seen
+from kubette.tools.doctor.parts import OBJECTS, WORKLOAD
 from kubette.tools.doctor.probes import targets
 
 _YOUNG_S = 5.0  # Its pods may be created just after it.
@@ -29,11 +30,7 @@ def _where(service: k8s.Service) -> str:
     return str(ref("service", service))
 
 
-def _list_pods(service: k8s.Service) -> str:
-    return shell_quoting.command("kubectl get pods --show-labels", flags=commands.in_namespace(meta.namespace(service)))
-
-
-@rule("service-selects-nothing", ERROR, "a Service's selector matches no pod", _selecting)
+@OBJECTS.error("service-selects-nothing", "a Service's selector matches no pod", _selecting)
 def selects_nothing(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iterator[Seen]:
     # The cluster's own DNS has a condition of its own.
     if pods or service is settings.dns_service(facts):
@@ -44,8 +41,8 @@ def selects_nothing(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> 
             yield Seen(_where(service), f"it has no endpoints, because {name} is scaled to 0", is_note=True)
         else:
             why = f"it selects the pods of {name}, which has none"
-            causes = (link("pods-refused", about=name),)
-            yield Seen(_where(service), "Endpoints: <none>", why, name.describe(), causes=causes)
+            seen = Seen(_where(service), "Endpoints: <none>", why, name.describe())
+            yield replace(seen, part=WORKLOAD, role=Role.SYMPTOM, on=(str(name),))
         return
     wanted = [f"{key}={value}" for key, value in service["spec"]["selector"].items()]
     inside = [pod for pod in facts.all(resources.PODS) if meta.namespace(pod) == meta.namespace(service)]
@@ -53,21 +50,22 @@ def selects_nothing(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> 
     why = f"no pod in namespace {meta.namespace(service)} has the labels {','.join(wanted)}"
     if absent := [label for label in wanted if label not in labels]:
         why += f"; none has {absent[0]}{reading.near(absent[0], labels)}"
-    yield Seen(_where(service), "Endpoints: <none>", why, _list_pods(service))
+    look = shell_quoting.command("kubectl get pods --show-labels", flags=commands.in_namespace(meta.namespace(service)))
+    yield Seen(_where(service), "Endpoints: <none>", why, look)
 
 
 def _workload_of(facts: Facts, service: k8s.Service) -> tuple[Ref, bool] | None:
     """Return a workload whose pods the Service would select, and whether it is scaled to 0."""
     for kind in ("deployment", "statefulset", "daemonset"):
         for workload in facts.listed(f"{kind}s"):
-            labels = get_in(workload, "spec", "template", "metadata", "labels")
+            labels = get_in(workload, "spec", "template", "metadata", "labels") or {}
             is_near = meta.namespace(workload) == meta.namespace(service)
-            if is_near and reading.matches(labels, service["spec"]["selector"]):
+            if is_near and service["spec"]["selector"].items() <= labels.items():
                 return ref(kind, workload), workload["spec"].get("replicas") == 0
     return None
 
 
-@rule("service-target-port-wrong", ERROR, "a Service's pods do not listen on its targetPort", _selecting)
+@OBJECTS.error("service-target-port-wrong", "a Service's pods do not listen on its targetPort", _selecting)
 def target_port(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iterator[Seen]:
     declared = reading.declared_ports(pods)
     names = {port["name"] for port in declared if port.get("name")}
@@ -77,10 +75,10 @@ def target_port(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iter
         if isinstance(target, str) and not target.isdigit() and pods and target not in names:
             why = f"no container port of its pods is named {target}{reading.near(target, names)}"
             yield Seen(_where(service), f"targetPort: {target}", why, remedy)
-    yield from _closed_ports(facts, service, remedy)
+    yield from _closed_ports(facts, service, {port.get("containerPort") for port in declared}, remedy)
 
 
-def _closed_ports(facts: Facts, service: k8s.Service, remedy: str) -> Iterator[Seen]:
+def _closed_ports(facts: Facts, service: k8s.Service, declared: set[int | None], remedy: str) -> Iterator[Seen]:
     ports = {targets.port_subject(service, port): port for port in service["spec"].get("ports") or ()}
     has_open_port = any(probe.subject in ports for probe in facts.tried(Need.POD_PORT, Outcome.WORKED))
     # Charts often list an optional port, and the port of a headless Service may be only a placeholder.
@@ -95,7 +93,9 @@ def _closed_ports(facts: Facts, service: k8s.Service, remedy: str) -> Iterator[S
             yield Seen(_where(service), what, why, "make the pod's server listen on all addresses, such as 0.0.0.0")
             continue
         is_doubtful = may_be_unused or probe.failure is Failure.NOT_LISTENING
-        is_note = is_doubtful and port not in reading.undeclared_ports(facts, service)
+        is_note = is_doubtful and (
+            not declared or isinstance(port["targetPort"], str) or port["targetPort"] in declared
+        )
         is_serverless = is_note and probe.failure is Failure.NOT_LISTENING  # No other port would work either.
         yield Seen(_where(service), what, why, "" if is_serverless else remedy, is_note=is_note)
 
@@ -105,24 +105,21 @@ def _limit(facts: Facts, service: k8s.Service, slices: list[k8s.EndpointSlice]) 
     spec = service["spec"]
     endpoints = reading.ready_endpoints(slices)
     if spec.get("type") == "ExternalName":
-        if spec.get("externalName", "").replace(".", "").isdecimal():
-            return "DNS takes its externalName for a name, and not for an address", "use an EndpointSlice instead"
-        return None
+        is_address = spec.get("externalName", "").replace(".", "").isdecimal()
+        return ("DNS takes its externalName for a name", "use an EndpointSlice for an address") if is_address else None
     if not spec.get("selector") and not endpoints:
         return "it has no selector and no endpoints", "give it a selector, or an EndpointSlice of its own"
     named = {port.get("name") or "" for each in slices for port in each.get("ports") or ()}
     if not spec.get("selector") and any((port.get("name") or "") not in named for port in spec.get("ports") or ()):
         return "its ports have other names than those of its endpoints", "give the ports the same names"
     nodes = sorted({each.get("nodeName", "") for each in endpoints})
-    if 0 < len(nodes) < len(facts.all(resources.NODES)):
-        if spec.get("internalTrafficPolicy") == "Local":
-            return f"it works only for clients on {', '.join(nodes)}", "set its internalTrafficPolicy to Cluster"
-        if spec.get("externalTrafficPolicy") == "Local" and spec.get("type") == "NodePort":
-            return f"its node ports respond only on {', '.join(nodes)}", "set its externalTrafficPolicy to Cluster"
+    for field in ("internalTrafficPolicy", *(["externalTrafficPolicy"] if spec.get("type") == "NodePort" else [])):
+        if spec.get(field) == "Local" and 0 < len(nodes) < len(facts.all(resources.NODES)):
+            return f"its {field} is Local, so it works only on {', '.join(nodes)}", "set that to Cluster"
     return None
 
 
-@rule("service-limited", NOTE, "a Service's settings keep it from working everywhere")
+@OBJECTS.note("service-limited", "a Service's settings keep it from working everywhere")
 def _limited(facts: Facts) -> Iterator[Seen]:
     slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
     for service in facts.all(resources.SERVICES) if facts.knows("endpointslices") else ():
@@ -132,7 +129,7 @@ def _limited(facts: Facts) -> Iterator[Seen]:
             yield Seen(_where(service), what, remedy=f"if that is not intended, {remedy}")
 
 
-@rule("service-address-pending", WARNING, "a LoadBalancer Service has no address", resources.SERVICES)
+@OBJECTS.warning("service-address-pending", "a LoadBalancer Service has no address", resources.SERVICES)
 def _load_balancer_pending(facts: Facts, service: k8s.Service) -> Iterator[Seen]:
     is_due = service["spec"].get("type") == "LoadBalancer" and reading.age_s(service, facts.now) > 2 * _YOUNG_S
     if is_due and not get_in(service, "status", "loadBalancer", "ingress"):
@@ -141,12 +138,3 @@ def _load_balancer_pending(facts: Facts, service: k8s.Service) -> Iterator[Seen]
         told = reading.event_messages(facts, service, "SyncLoadBalancerFailed", "AllocationFailed")
         where = ref("service", service)
         yield Seen(str(where), "EXTERNAL-IP: <pending>", told[0] if told else why, where.describe())
-
-
-@rule("service-without-endpoints", WARNING, "none of a Service's pods is Ready", _selecting)
-def no_ready_endpoints(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iterator[Seen]:
-    alive = [pod for pod in pods if not meta.is_being_deleted(pod)]
-    is_hopeful = any(meta.is_condition_true(pod, "Ready") or reading.age_s(pod, facts.now) <= 20 for pod in alive)
-    if alive and not is_hopeful and service is not settings.dns_service(facts):
-        why = f"{len(alive)} pods have its labels, none of them is Ready"
-        yield Seen(_where(service), "no endpoint is ready", why, _list_pods(service))

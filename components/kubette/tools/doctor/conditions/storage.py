@@ -11,8 +11,8 @@ from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, Seen, rule
-from kubette.tools.doctor.links import link
+from kubette.tools.doctor.finding import Seen
+from kubette.tools.doctor.parts import WORKLOAD
 
 _PENDING_S = 10.0
 _NAMED_MAX = 3
@@ -65,28 +65,20 @@ def _waits_for_pod(facts: Facts, claim: k8s.PersistentVolumeClaim) -> bool:
     return not facts.knows("storageclasses") or volumes.waits_for_consumer(facts.find(resources.STORAGECLASSES, name))
 
 
-@rule("claim-pending", ERROR, "a claim finds no volume", resources.PERSISTENTVOLUMECLAIMS)
+@WORKLOAD.error("claim-pending", "a claim has no volume", resources.PERSISTENTVOLUMECLAIMS)
 def claim_pending(facts: Facts, claim: k8s.PersistentVolumeClaim) -> Iterator[Seen]:
-    is_late = get_in(claim, "status", "phase") == "Pending" and reading.age_s(claim, facts.now) > _PENDING_S
-    if not is_late or _waits_for_pod(facts, claim):
+    phase = get_in(claim, "status", "phase")
+    is_late = phase in ("Pending", "Lost") and reading.age_s(claim, facts.now) > _PENDING_S
+    # A claim that waits for its pod's node is not to blame if no node would take the pod anyway.
+    refusals = filter(None, map(pod_states.scheduler_says, users(facts, claim)))
+    if not is_late or _waits_for_pod(facts, claim) or any("volume" not in says.lower() for says in refusals):
         return
     told = reading.event_messages(facts, claim, "ProvisioningFailed", "VolumeMismatch", "FailedBinding")
     told += reading.event_messages(facts, claim, "ExternalProvisioning")
     reasons = list(_misfits(facts, claim))[:_NAMED_MAX]
     if not (reasons and claim["spec"].get("volumeName")):
         reasons.insert(0, _why_not_provisioned(facts, claim))
-    # A claim that waits for its pod's node is not to blame if no node would take the pod anyway.
-    blocked = [pod for pod in users(facts, claim) if "volume" not in pod_states.scheduler_says(pod).lower()]
-    causes = tuple(link("pod-unschedulable", "pod-not-noticed", at=(pod_states.where(pod),)) for pod in blocked)
     where = ref("persistentvolumeclaim", claim)
     remedy = f"{where.describe()}; kubectl get pv,storageclass"
-    what = ": ".join(["Pending", *told[:1]])
-    yield Seen(str(where), what, "; ".join(reasons), remedy, causes=causes)
-
-
-@rule("claim-lost", ERROR, "a claim has lost its volume", resources.PERSISTENTVOLUMECLAIMS)
-def _claim_lost(facts: Facts, claim: k8s.PersistentVolumeClaim) -> Iterator[Seen]:
-    if get_in(claim, "status", "phase") == "Lost":
-        why = "; ".join(_misfits(facts, claim)) or "it was bound, but its volume no longer belongs to it"
-        where = ref("persistentvolumeclaim", claim)
-        yield Seen(str(where), "Lost", why, where.describe())
+    what = ": ".join([str(phase), *told[:1]])
+    yield Seen(str(where), what, "; ".join(reasons), remedy)

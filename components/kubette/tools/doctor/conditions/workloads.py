@@ -1,15 +1,17 @@
-"""Pure: finds refused controllers, stuck rollouts, full quotas and broken namespaces."""
+"""Pure: finds refused controllers, stuck rollouts, and autoscalers that cannot scale."""
 
+import re
 from collections.abc import Iterator
 
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import links, pod_states, reading, remedies
+from kubette.tools.doctor import evidence, failures, pod_states, reading, remedies
 from kubette.tools.doctor.commands import Ref, ref
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, rule
+from kubette.tools.doctor.finding import Seen
+from kubette.tools.doctor.parts import DNS, OBJECTS, POD, WEBHOOKS, WORKLOAD
 
 _REVISION = "deployment.kubernetes.io/revision"
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
@@ -40,7 +42,7 @@ def _refusal(facts: Facts, kind: str, owner: Object) -> str | None:
     return None
 
 
-@rule("pods-refused", ERROR, "a workload may not make its pods (quota, service account, admission)")
+@WORKLOAD.error("pods-refused", "a workload may not make its pods (quota, service account, admission)")
 def create_refused(facts: Facts) -> Iterator[Seen]:
     for kind in ("replicaset", "replicationcontroller", "statefulset", "daemonset", "job"):
         for owner in facts.listed(f"{kind}s"):
@@ -49,53 +51,52 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
                 why = "the API server has refused to create its pods"
                 above = meta.controller_of(owner)  # The user has made the Deployment, and not its ReplicaSet.
                 workload = Ref(above["kind"].lower(), above["name"], name.namespace) if above else name
-                about = (workload, *links.of_error(message))
-                yield Seen(str(name), f"FailedCreate: {message}", why, name.describe(), about=about)
+                needs = (WEBHOOKS,) if failures.webhook_in(message) else ()
+                what = f"FailedCreate: {message}"
+                yield Seen(str(name), what, why, name.describe(), on=(str(workload),), needs=needs)
 
 
-@rule("rollout-stuck", ERROR, "a rollout exceeded its deadline", resources.DEPLOYMENTS)
+@WORKLOAD.symptom("rollout-stuck", "a rollout exceeded its deadline", resources.DEPLOYMENTS)
 def progress(facts: Facts, deployment: k8s.Deployment) -> Iterator[Seen]:
     condition = reading.condition(deployment, "Progressing")
     if condition.get("reason") == "ProgressDeadlineExceeded":
         name = ref("deployment", deployment)
         why = "the new pods did not become available in time (progressDeadlineSeconds)"
         revision = _serving_revision(facts, deployment)
+        proof = next(filter(None, map(evidence.failing_pod, _newest_pods(facts, deployment))), None)
         remedy = None
-        if revision and not deployment["spec"].get("paused"):
-            remedy = remedies.undo_rollout(facts, meta.namespace(deployment), meta.name(deployment), revision)
-        yield Seen(str(name), str(condition.get("message")), why, remedy or name.describe())
+        if revision and proof and not deployment["spec"].get("paused"):
+            remedy = remedies.undo_rollout(facts, meta.namespace(deployment), meta.name(deployment), revision, proof)
+        part = DNS if meta.key(deployment) == "kube-system/coredns" and not remedy else WORKLOAD
+        yield Seen(str(name), str(condition.get("message")), why, remedy or name.describe(), part=part)
 
 
-@rule("rollout-paused", NOTE, "a paused Deployment has outdated pods", resources.DEPLOYMENTS)
-def _paused(_: Facts, deployment: k8s.Deployment) -> Iterator[Seen]:
-    spec = deployment["spec"]
-    if spec.get("paused") and (get_in(deployment, "status", "updatedReplicas") or 0) < spec.get("replicas", 1):
-        what = "its pods do not follow its template, because its rollout is paused"
-        yield Seen(str(ref("deployment", deployment)), what, remedy="resume the rollout")
+def _revisions(facts: Facts, deployment: k8s.Deployment) -> dict[int, k8s.ReplicaSet]:
+    own = (each for each in facts.all(resources.REPLICASETS) if meta.is_controlled_by(each, deployment))
+    numbered = ((meta.annotations(each).get(_REVISION, ""), each) for each in own)
+    return {int(number): each for number, each in numbered if number.isdecimal()}
+
+
+def _newest_pods(facts: Facts, deployment: k8s.Deployment) -> list[k8s.Pod]:
+    revisions = _revisions(facts, deployment)
+    pods = pod_states.reported(facts) if revisions else ()
+    return [pod for pod in pods if meta.is_controlled_by(pod, revisions[max(revisions)])]
 
 
 def _serving_revision(facts: Facts, deployment: k8s.Deployment) -> int | None:
     """Return the newest earlier revision that has available pods. The previous one may be broken too."""
-    serving = []
-    for replica_set in facts.all(resources.REPLICASETS):
-        revision = meta.annotations(replica_set).get(_REVISION, "")
-        is_earlier = revision.isdecimal() and revision != meta.annotations(deployment).get(_REVISION)
-        is_serving = get_in(replica_set, "status", "availableReplicas")
-        if pod_states.owner_uid(replica_set) == meta.uid(deployment) and is_earlier and is_serving:
-            serving.append(int(revision))
-    return max(serving, default=None)
+    earlier = sorted(_revisions(facts, deployment).items(), key=lambda each: each[0])[:-1]
+    return max((number for number, each in earlier if get_in(each, "status", "availableReplicas")), default=None)
 
 
-@rule("pod-outdated", ERROR, "a broken pod is not replaced after its template has changed")
+@POD.error("pod-outdated", "a broken pod is not replaced after its template has changed")
 def _outdated_pod(facts: Facts) -> Iterator[Seen]:
-    for pod in filter(pod_states.is_active, facts.all(resources.PODS)):
-        if meta.is_condition_true(pod, "Ready") or reading.age_s(pod, facts.now) < 2 * _YOUNG_S:
-            continue
-        node = facts.find(resources.NODES, pod["spec"].get("nodeName", ""))
-        if (why := _why_kept(facts, pod)) and (node is None or meta.is_condition_true(node, "Ready")):
-            what = "it is not Ready, and was made from an earlier template"
-            remedy = "if the present template is right, delete the pod, so that it is made again from that"
-            yield Seen(pod_states.where(pod), what, why, remedy)
+    for pod in pod_states.reported(facts):
+        is_old = reading.age_s(pod, facts.now) >= 2 * _YOUNG_S
+        if is_old and not pod_states.is_serving(pod) and (why := _why_kept(facts, pod)):
+            proof = evidence.failing_pod(pod)
+            remedy = f"if the present template is right, delete {proof.thing}" if proof else pod_states.describe(pod)
+            yield Seen(pod_states.where(pod), "it is not Ready, and was made from an earlier template", why, remedy)
 
 
 def _why_kept(facts: Facts, pod: k8s.Pod) -> str | None:
@@ -116,33 +117,14 @@ def _why_kept(facts: Facts, pod: k8s.Pod) -> str | None:
     return None
 
 
-@rule("daemonset-without-nodes", NOTE, "a DaemonSet fits no node", resources.DAEMONSETS)
-def _daemons_nowhere(_: Facts, daemons: k8s.DaemonSet) -> Iterator[Seen]:
-    status = daemons.get("status") or {}
-    if status.get("observedGeneration") and not status.get("desiredNumberScheduled"):
-        name = ref("daemonset", daemons)
-        why = "every node lacks a label that it selects, or has a taint that it does not tolerate"
-        yield Seen(str(name), f"it wants no pods, because {why}", why, name.describe())
-
-
-@rule("quota-used-up", WARNING, "a ResourceQuota is used up", resources.RESOURCEQUOTAS)
-def quota_full(_: Facts, quota: k8s.ResourceQuota) -> Iterator[Seen]:
-    status = quota.get("status") or {}
-    hard = status.get("hard") or {}
-    used = status.get("used") or {}
-    if full := [key for key in hard if str(hard[key]) not in ("0", "0m") and str(used.get(key)) == str(hard[key])]:
-        name = ref("resourcequota", quota)
-        what = ", ".join(f"{key}: used {used[key]} of {hard[key]}" for key in full)
-        yield Seen(str(name), what, "the next object of this kind is refused: exceeded quota", name.describe())
-
-
-@rule("service-account-missing", ERROR, "a namespace has no default service account")
-def default_account(facts: Facts) -> Iterator[Seen]:
-    accounts = {meta.key(account) for account in facts.all(resources.SERVICEACCOUNTS)}
-    for namespace in facts.all(resources.NAMESPACES) if facts.knows("serviceaccounts") else ():
-        name = meta.key(namespace)
-        active = get_in(namespace, "status", "phase") == "Active"
-        if active and f"{name}/default" not in accounts and reading.age_s(namespace, facts.now) > _YOUNG_S:
-            what = f'error looking up service account {name}/default: serviceaccount "default" not found'
-            why = "every pod needs one, and kube-controller-manager has not created it"
-            yield Seen(f"namespace/{name}", what, why, "look at the log of kube-controller-manager")
+@OBJECTS.warning("autoscaler-failing", "a HorizontalPodAutoscaler cannot scale", resources.HORIZONTALPODAUTOSCALERS)
+def _autoscaler_failing(_: Facts, autoscaler: k8s.HorizontalPodAutoscaler) -> Iterator[Seen]:
+    conditions = [reading.condition(autoscaler, kind) for kind in ("AbleToScale", "ScalingActive")]
+    failure = next((each for each in conditions if each.get("status") == "False"), None)
+    if failure is None or failure.get("reason") == "ScalingDisabled":
+        return
+    name = ref("hpa", autoscaler)
+    what = f"{failure.get('reason')}: {failure.get('message')}"
+    # New pods have no metrics yet.
+    is_early = re.search("no metrics returned from resource|did not receive metrics", what)
+    yield Seen(str(name), what, "it does not scale until that is mended", name.describe(), is_note=bool(is_early))

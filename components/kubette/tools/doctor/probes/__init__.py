@@ -6,7 +6,7 @@
 - A list of every kind, and of each version that has a conversion webhook.
 - A read with each machine's kubeconfigs, and with the tokens of kube-proxy and the DNS pods.
 - Lookups and connections from each node and from one of its pods, and a connection to each Service's TCP ports.
-- On each node, a health check of kube-proxy, and a read of one line of a pod's log.
+- On each node, a read of one line of a pod's log.
 - A read from each member of etcd, and a connection to its peers.
 - A connection to the server in `cluster-info`, from each machine that has yet to join.
 - A look at whether Leases, statuses and EndpointSlices are up to date, and whether a deletion is stuck.

@@ -5,8 +5,9 @@ A member answers the first two questions from its own memory, so they work witho
 
 import asyncio
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from kubette.apimachinery.objects import Object
 from kubette.component_base.run import StartupError
@@ -29,24 +30,17 @@ _ORIGINS = {
 _FAILURES = (EtcdError, StartupError, OSError, ValueError)
 
 
-@dataclass(frozen=True, slots=True)
-class _Way:
+class _Way(NamedTuple):
     """One way to reach a member."""
 
     url: str
     ca: str
-    certificate: str
+    cert: str
     key: str
 
-    def client(self, timeout_s: float = TIMEOUT_S) -> Client:
-        return Client(
-            [self.url],
-            ca_file=self.ca,
-            cert_file=self.certificate,
-            key_file=self.key,
-            timeout_s=timeout_s,
-            patience_s=0,
-        )
+
+def _client(way: _Way, timeout_s: float = TIMEOUT_S) -> Client:
+    return Client([way.url], ca_file=way.ca, cert_file=way.cert, key_file=way.key, timeout_s=timeout_s, patience_s=0)
 
 
 def ask(style: str, has_member: bool) -> Etcd | None:
@@ -69,11 +63,8 @@ def ask(style: str, has_member: bool) -> Etcd | None:
 def _member(used: Sequence[_Way]) -> etcd_processes.Process | None:
     """Return the cluster's etcd. A learner may run another one for practice, which needs another port."""
     ports = tuple(f":{way.url.rpartition(':')[2]}" for way in used) or (":2379",)
-
-    def is_used(process: etcd_processes.Process) -> bool:
-        return any(url.endswith(ports) for url in process.client_urls())
-
-    return max(etcd_processes.running(), key=is_used, default=None)
+    running = etcd_processes.running()
+    return max(running, key=lambda process: any(url.endswith(ports) for url in process.client_urls()), default=None)
 
 
 def _ways_to(process: etcd_processes.Process) -> Iterator[_Way]:
@@ -101,24 +92,20 @@ async def _ask(ways: Sequence[_Way], origin: str, process: etcd_processes.Proces
 
 async def _list_members(way: _Way) -> pb.MemberListResponse | str:
     try:
-        async with way.client() as client:
+        async with _client(way) as client:
             return await client.member_list(linearizable=False)
     except _FAILURES as error:
         return _describe(error)
 
 
 async def _examine(way: _Way, listed: pb.MemberListResponse, origin: str) -> Etcd:
-    urls = [way.url]
-    for member in listed.members:
-        if listed.header.member_id != member.ID:
-            urls += member.clientURLs[:1]
+    others = [member for member in listed.members if listed.header.member_id != member.ID]
+    urls = [way.url, *(url for member in others for url in member.clientURLs[:1])]
     # The read comes first, so that the statuses show the outcome of an election.
     lacks, read_error = await _read(way, origin)
-    results = await asyncio.gather(*(_status(replace(way, url=url)) for url in urls))
+    results = await asyncio.gather(*(_status(way._replace(url=url)) for url in urls))
     statuses = [result for result in results if not isinstance(result, str)]
-    alarms: set[str] = set()
-    for status in statuses:
-        alarms.update(line for line in status["Status"]["errors"] if "alarm:" in line)
+    alarms = {line for status in statuses for line in status["Status"]["errors"] if "alarm:" in line}
     return Etcd(
         members=tuple(map(_as_object, listed.members)),
         statuses=tuple(statuses),
@@ -134,7 +121,7 @@ async def _examine(way: _Way, listed: pb.MemberListResponse, origin: str) -> Etc
 async def _read(way: _Way, key: str) -> tuple[str, str]:
     """Make a read that needs the quorum. Return the key if it is missing, and the error if the read has failed."""
     try:
-        async with way.client(READ_TIMEOUT_S) as client:
+        async with _client(way, READ_TIMEOUT_S) as client:
             response = await client.range(key.encode(), keys_only=True)
     except EtcdError as error:
         # With etcd's own authentication, our certificate may belong to no user. That says nothing about the quorum.
@@ -145,7 +132,7 @@ async def _read(way: _Way, key: str) -> tuple[str, str]:
 
 async def _status(way: _Way) -> Object | str:
     try:
-        async with way.client() as client:
+        async with _client(way) as client:
             status = await client.status()
     except _FAILURES as error:
         return _describe(error)
@@ -155,13 +142,8 @@ async def _status(way: _Way) -> Object | str:
 
 
 def _as_object(member: pb.Member) -> Object:
-    return {
-        "ID": member.ID,
-        "name": member.name,
-        "peerURLs": list(member.peerURLs),
-        "clientURLs": list(member.clientURLs),
-        "isLearner": member.isLearner,
-    }
+    urls = {"peerURLs": list(member.peerURLs), "clientURLs": list(member.clientURLs)}
+    return {"ID": member.ID, "name": member.name, "isLearner": member.isLearner, **urls}
 
 
 def _describe(error: Exception) -> str:

@@ -5,25 +5,23 @@ The process prints one line of JSON for each result. No credential leaves its ma
 
 import asyncio
 import contextlib
-import errno
+import dataclasses
 import functools
 import json
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 
-import aiohttp
 import dnslib
 
 from kubette.client import kubeconfig, rest
 from kubette.cluster.access import on_machines
 from kubette.component_base import error_text
-from kubette.component_base.http import http_client
 from kubette.stdx import ip_family, polling, system_errors
 from kubette.tools.doctor import failures
-from kubette.tools.doctor.facts import Outcome, Probe
+from kubette.tools.doctor.facts import Need, Outcome, Probe
 from kubette.tools.doctor.probes import lists, pod_networks
-from kubette.tools.doctor.probes.targets import Connection, FromPod, Lookup, PodPort, ProxyHealth, Request, Target
+from kubette.tools.doctor.probes.targets import Connection, FromPod, Lookup, PodPort, Request, Target
 
 TIMEOUT_S = 10.0  # for the whole process
 ATTEMPT_S = 1.5  # for a connection or a query, which normally takes milliseconds
@@ -31,7 +29,6 @@ REQUEST_S = 4.0  # The API server is busy with the other probes.
 # A failure must last this long, because rules and tokens follow a change only after a moment.
 RETRY_S = 2.0
 RETRY_PAUSE_S = 1.0
-_PROXY_HEALTH_PORT = 10256
 _DNS_PORT = 53
 _DISCARD_PORT = 9  # No application listens here, so the pod's kernel responds.
 
@@ -71,7 +68,7 @@ def _tell(plan: Sequence[Target]) -> int:
 async def try_patiently(target: Target) -> Result:
     outcome, detail = _WORKED
     async for _ in polling.Attempts(RETRY_S, RETRY_PAUSE_S):
-        outcome, detail = await _try(target)
+        outcome, detail = await _TRIALS[type(target)](target)
         if outcome is not Outcome.FAILED:
             break
         if target.excuse:
@@ -79,30 +76,15 @@ async def try_patiently(target: Target) -> Result:
     return outcome, detail
 
 
-async def _try(target: Target) -> Result:
-    match target:
-        case Request():
-            return await _request(target)
-        case Connection():
-            return await _connection(target)
-        case ProxyHealth():
-            return await _proxy_health(target)
-        case Lookup():
-            return await _lookup(target)
-        case PodPort():
-            return await _pod_port(target)
-        case FromPod():
-            return await _from_pod(target)
-
-
 async def _request(target: Request) -> Result:
     try:
         config = kubeconfig.load(target.kubeconfig) if target.kubeconfig else _of_pod(target)
+        config = dataclasses.replace(config, server=target.server or config.server)
         if not (config.cert_data or config.cert_file or config.token or config.token_file):
             return Outcome.UNTRIED, "it has neither a client certificate nor a token"
         async with rest.Client(config, user_agent="kubette") as api, asyncio.timeout(REQUEST_S):
             for path in target.paths:
-                await api.request_bytes("GET", path, {"limit": "1"})
+                await api.request_bytes("GET", path, {} if target.need is Need.LIST else {"limit": "1"})
     except (*rest.FAILURES, TimeoutError) as error:
         return Outcome.FAILED, lists.describe(error)
     except (kubeconfig.KubeconfigError, OSError, ValueError) as error:
@@ -185,24 +167,6 @@ async def _connection(target: Connection, pid: int | None = None) -> Result:
     return Outcome.FAILED, error
 
 
-async def _proxy_health(target: ProxyHealth) -> Result:
-    url = f"http://{ip_family.host_port(target.address, _PROXY_HEALTH_PORT)}/livez"
-    try:
-        async with http_client.session(REQUEST_S) as session, session.get(url, allow_redirects=False) as response:
-            if response.status == 200:
-                return _WORKED
-            cause = f"{response.status} {response.reason}"
-    except OSError as error:
-        if error.errno == errno.ECONNREFUSED:
-            return Outcome.UNTRIED, f"its health check is not at {url}"
-        cause = _cause(error)
-    except aiohttp.ServerDisconnectedError:
-        cause = "EOF"
-    except aiohttp.ClientError:
-        cause = "malformed HTTP response"
-    return Outcome.FAILED, f'Get "{url}": {cause}'
-
-
 async def _lookup(target: Lookup, pid: int | None = None) -> Result:
     failure = f"lookup {target.subject} on {ip_family.host_port(target.server, _DNS_PORT)}"
     kind = "A" if ip_family.of(target.address) == ip_family.IPV4 else "AAAA"
@@ -235,3 +199,12 @@ async def _exchange(server: str, query: bytes, pid: int | None) -> bytes:
             await loop.sock_connect(client, (server, _DNS_PORT))
             await loop.sock_sendall(client, query)
             return await loop.sock_recv(client, 4096)
+
+
+_TRIALS: dict[type, Callable[..., Awaitable[Result]]] = {
+    Request: _request,
+    Connection: _connection,
+    Lookup: _lookup,
+    PodPort: _pod_port,
+    FromPod: _from_pod,
+}

@@ -80,10 +80,6 @@ class Listing:
             return None
         return {resource.resource: items for resource, items in self.items.items() if _is_whole(resource)}
 
-    def custom_objects(self) -> tuple[Object, ...]:
-        listed = (obj for resource, items in self.items.items() if _is_custom(resource) for obj in items)
-        return tuple({meta.uid(obj): obj for obj in listed}.values())  # A kind may be listed in several versions.
-
     def being_deleted(self) -> dict[str, list[Object]]:
         found = {}
         for resource, items in self.items.items():
@@ -115,10 +111,6 @@ class Patience:
 def _is_whole(resource: Resource) -> bool:
     """Return whether the doctor reads more than the metadata. The server decrypts and converts either way."""
     return resource.group_resource in _WHOLE or resource.group == _ADMISSION
-
-
-def _is_custom(resource: Resource) -> bool:
-    return resource.group not in _BUILT_IN_GROUPS
 
 
 async def run(
@@ -183,7 +175,7 @@ def _needs_no_other_server(listing: Listing, resource: Resource) -> bool:
     for definition in listing.items.get(resources.CUSTOMRESOURCEDEFINITIONS, ()):
         if meta.name(definition) == resource.group_resource:
             return bool(get_in(definition, "spec", "conversion", "strategy") != "Webhook")
-    return resources.APISERVICES in listing.items and not _is_custom(resource)
+    return resources.APISERVICES in listing.items and resource.group in _BUILT_IN_GROUPS
 
 
 def _converted_versions(listing: Listing) -> Iterator[Resource]:
@@ -213,7 +205,7 @@ async def _list(api: rest.Client, patience: Patience, resource: Resource, listin
 
 async def fetch(api: rest.Client, patience: Patience, resource: Resource) -> list[Object]:
     """Return all objects of a resource. Raises TimeoutError or one of `rest.FAILURES`."""
-    metadata_only = not _is_whole(resource) and not _is_custom(resource)
+    metadata_only = not _is_whole(resource)
     # The client would go on for minutes with a server that keeps asking for a retry.
     async with patience.limit():
         page = await api.list(resource, limit=rest.PAGE_SIZE, metadata_only=metadata_only)

@@ -9,13 +9,14 @@ from kubette.client import resources
 from kubette.client.resources import Resource
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import links, reading, settings
+from kubette.tools.doctor import reading, settings
 from kubette.tools.doctor.commands import ref
-from kubette.tools.doctor.facts import Facts, Machine
+from kubette.tools.doctor.facts import Facts
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")
 PATIENCE_S = 10.0  # A controller needs milliseconds, but it may be busy or just elected.
 RENEWAL_S_MAX = 6.0  # A leader renews its lease every two seconds.
+SIGNER = "certificatesigningrequest-signing"
 # Each built-in signer has a flag of its own, which can stand in for --cluster-signing-cert-file.
 SIGNER_FLAGS = {
     "kubernetes.io/kube-apiserver-client": "cluster-signing-kube-apiserver-client-cert-file",
@@ -53,24 +54,23 @@ def is_leading(facts: Facts, leader: str) -> bool:
 
 def elected(facts: Facts) -> list[str]:
     """Return the components that elect a leader with the lease of their own name."""
-    electing = []
-    for name in LEADERS:
-        if all(_has_usual_lease(machine, name) for machine in facts.control_planes):
-            electing.append(name)
-    return electing
+    return [name for name in LEADERS if _has_usual_lease(facts, name)]
 
 
-def _has_usual_lease(machine: Machine, name: str) -> bool:
-    flags = machine.flags(name)
-    election = settings.in_file(machine, flags.get("config", "")).get("leaderElection")
-    elects = flags.get("leader-elect", settings.field(election, "leaderElect"))
-    lease = flags.get("leader-elect-resource-name") or settings.field(election, "resourceName")
-    namespace = flags.get("leader-elect-resource-namespace") or settings.field(election, "resourceNamespace")
-    return go_booleans.of_flag(elects, default=True) and lease in (None, name) and namespace in (None, "kube-system")
+def _has_usual_lease(facts: Facts, name: str) -> bool:
+    for machine in facts.control_planes:
+        flags = machine.flags(name)
+        election = settings.in_file(machine, flags.get("config", "")).get("leaderElection")
+        elects = go_booleans.of_flag(flags.get("leader-elect", settings.field(election, "leaderElect")), default=True)
+        lease = flags.get("leader-elect-resource-name") or settings.field(election, "resourceName")
+        namespace = flags.get("leader-elect-resource-namespace") or settings.field(election, "resourceNamespace")
+        if not elects or lease not in (None, name) or namespace not in (None, "kube-system"):
+            return False
+    return True
 
 
 def lags(facts: Facts) -> list[Lag]:
-    return [*_unobserved(facts), *_without_status(facts), *_without_endpoints(facts), *_without_root_ca(facts)]
+    return [*_unobserved(facts), *_without_status(facts), *_without_endpoints(facts)]
 
 
 def _settled(facts: Facts, resource: Resource) -> Iterator[Object]:
@@ -98,16 +98,12 @@ def _without_status(facts: Facts) -> Iterator[Lag]:
         is_ours = job["spec"].get("managedBy", "kubernetes.io/job-controller") == "kubernetes.io/job-controller"
         if is_ours and not job["spec"].get("suspend") and not job.get("status"):
             yield Lag("job", f"{ref('job', job)} has not started", (resources.JOBS,))
-    for quota in _settled(facts, resources.RESOURCEQUOTAS):
-        if get_in(quota, "spec", "hard") and not get_in(quota, "status", "hard"):
-            what = f"{ref('resourcequota', quota)} has no status"
-            yield Lag("resourcequota", what, (resources.RESOURCEQUOTAS,))
     for request in _settled(facts, resources.CERTIFICATESIGNINGREQUESTS):
         is_due = meta.is_condition_true(request, "Approved") and not meta.is_condition_true(request, "Failed")
         is_ours = request["spec"].get("signerName") in SIGNER_FLAGS
         if is_due and is_ours and not get_in(request, "status", "certificate"):
             what = f"csr/{meta.name(request)} is approved, but has no certificate"
-            yield Lag(links.SIGNER.name, what, (resources.CERTIFICATESIGNINGREQUESTS,))
+            yield Lag(SIGNER, what, (resources.CERTIFICATESIGNINGREQUESTS,))
 
 
 def _without_endpoints(facts: Facts) -> Iterator[Lag]:
@@ -125,11 +121,3 @@ def _without_endpoints(facts: Facts) -> Iterator[Lag]:
             if target.get("kind") == "Pod" and target.get("uid") and target["uid"] not in pods:
                 what = f"{name} still leads to the deleted pod {target.get('name')}"
                 yield Lag("endpointslice", what, (*sources, resources.PODS))
-
-
-def _without_root_ca(facts: Facts) -> Iterator[Lag]:
-    published = {meta.namespace(one) for one in facts.all(resources.CONFIGMAPS) if meta.name(one) == "kube-root-ca.crt"}
-    for namespace in _settled(facts, resources.NAMESPACES) if facts.knows("configmaps") else ():
-        if meta.name(namespace) not in published:
-            what = f"namespace/{meta.name(namespace)} has no ConfigMap kube-root-ca.crt"
-            yield Lag("root-ca-certificate-publisher", what, (resources.NAMESPACES, resources.CONFIGMAPS))

@@ -26,24 +26,17 @@ _TEMPLATE = {"metadata": {"labels": _LABELS}, "spec": _POD}
 _WORKLOAD = {"spec": {"selector": {"matchLabels": _LABELS}, "template": _TEMPLATE}}
 _JOB = {"spec": {"template": {"spec": {**_POD, "restartPolicy": "Never"}}}}
 _BINDING = {"roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"}}
-_VOLUME = {"accessModes": ["ReadWriteOnce"]}
-# The order is that of preference, for a webhook that matches several of them.
+_CLAIM = {"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
+# The order is that of preference, for a webhook that matches several of them. For other kinds, the doctor sends
+# a copy of an object that exists, or an empty one.
 BODIES: Mapping[str, Object] = {
     "configmaps": {},
     "secrets": {},
-    "serviceaccounts": {},
     "pods": {"spec": _POD},
     "services": {"spec": {"clusterIP": "None", "ports": [{"port": 80}]}},  # It is headless, so it needs no address.
     "namespaces": {},
-    "nodes": {},
-    "endpoints": {},
-    "limitranges": {},
-    "resourcequotas": {},
-    "persistentvolumeclaims": {"spec": {**_VOLUME, "resources": {"requests": {"storage": "1Gi"}}}},
-    "persistentvolumes": {"spec": {**_VOLUME, "capacity": {"storage": "1Gi"}, "hostPath": {"path": f"/{NAME}"}}},
-    "replicationcontrollers": {"spec": {"template": _TEMPLATE}},
+    "persistentvolumeclaims": _CLAIM,
     "deployments.apps": _WORKLOAD,
-    "replicasets.apps": _WORKLOAD,
     "daemonsets.apps": _WORKLOAD,
     "statefulsets.apps": _WORKLOAD,
     "jobs.batch": _JOB,
@@ -52,29 +45,10 @@ BODIES: Mapping[str, Object] = {
         "spec": {"maxReplicas": 1, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": NAME}}
     },
     "poddisruptionbudgets.policy": {"spec": {"maxUnavailable": 1}},
-    "leases.coordination.k8s.io": {},
     "ingresses.networking.k8s.io": {"spec": {"defaultBackend": {"service": {"name": NAME, "port": {"number": 80}}}}},
-    "ingressclasses.networking.k8s.io": {"spec": {"controller": f"example.com/{NAME}"}},
     "networkpolicies.networking.k8s.io": {"spec": {"podSelector": {}}},
     "roles.rbac.authorization.k8s.io": {},
-    "clusterroles.rbac.authorization.k8s.io": {},
     "rolebindings.rbac.authorization.k8s.io": _BINDING,
-    "clusterrolebindings.rbac.authorization.k8s.io": _BINDING,
-    "storageclasses.storage.k8s.io": {"provisioner": f"example.com/{NAME}"},
-    "priorityclasses.scheduling.k8s.io": {"value": 1},
-    "runtimeclasses.node.k8s.io": {"handler": NAME},
-}
-# The name of a definition follows from its content.
-DEFINITION: Object = {
-    "metadata": {"name": f"probes.{NAME}.example.com"},
-    "spec": {
-        "group": f"{NAME}.example.com",
-        "scope": "Namespaced",
-        "names": {"plural": "probes", "kind": "Probe"},
-        "versions": [
-            {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
-        ],
-    },
 }
 
 

@@ -4,15 +4,15 @@ Old rules and old names keep working after kube-proxy or DNS has lost the API se
 newest Service, and sends their requests to the API server with their own credentials.
 """
 
+import contextlib
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
-from typing import ClassVar
+from dataclasses import dataclass, field
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
-from kubette.stdx import ip_family
+from kubette.stdx import go_urls, ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import joining, pod_states, reading, settings
+from kubette.tools.doctor import pod_states, reading, settings
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts, Machine, Need
 
@@ -24,89 +24,72 @@ ENDPOINTS_MAX = 8
 _STARTING_S = 10.0  # A pod without a readiness probe is ready before its server listens.
 PROXY = "kube-proxy"
 _KUBECONFIGS = (
-    "/etc/kubernetes/admin.conf",
-    "/etc/kubernetes/super-admin.conf",
-    "/etc/kubernetes/kubelet.conf",
-    "/var/lib/kubernetes/admin.kubeconfig",
-    "/var/lib/kube-proxy/kubeconfig",
-    "/root/.kube/config",
+    *(settings.ADMIN_KUBECONFIG, "/etc/kubernetes/super-admin.conf", settings.KUBELET_KUBECONFIG),
+    *("/var/lib/kubernetes/admin.kubeconfig", "/var/lib/kube-proxy/kubeconfig", settings.ROOT_KUBECONFIG),
 )
 _ANY_USER = ("/api",)
 _OF_PROXY_AND_DNS = (resources.SERVICES.path(), resources.ENDPOINTSLICES.path())
 
 
-@dataclass(frozen=True, slots=True)
-class Request:
+@dataclass(frozen=True)
+class _Target:
+    """Something to try. With an `excuse` it is tried once, and if it fails, it counts as untried for that reason."""
+
+    subject: str
+    excuse: str = field(default="", kw_only=True)
+
+
+@dataclass(frozen=True)
+class Request(_Target):
     """Requests to the API server, with a kubeconfig or with the service account of a pod."""
 
-    need: ClassVar[Need] = Need.CLIENT
-    subject: str
     paths: tuple[str, ...]
     kubeconfig: str = ""
     pod_uid: str = ""
     server: str = ""
-    excuse: str = ""
     server_name: str = ""  # what the certificate must have, if that is not the host of `server`
+    need: Need = Need.CLIENT
 
 
-@dataclass(frozen=True, slots=True)
-class Connection:
+@dataclass(frozen=True)
+class Connection(_Target):
     """A TCP connection to a Service. It is the Service's fault only if its `endpoints` accept one."""
 
-    need: ClassVar[Need] = Need.SERVICE
-    subject: str
     address: str
     port: int
     endpoints: tuple[tuple[str, int], ...] = ()
-    excuse: str = ""
+    need = Need.SERVICE
 
 
-@dataclass(frozen=True, slots=True)
-class ProxyHealth:
-    """A request to kube-proxy's health port, which shows a proxy that hangs or cannot write its rules."""
-
-    need: ClassVar[Need] = Need.SERVICE
-    address: str
-    subject: str = PROXY
-    excuse: str = ""
-
-
-@dataclass(frozen=True, slots=True)
-class Lookup:
+@dataclass(frozen=True)
+class Lookup(_Target):
     """A query to the DNS server that this node gives its pods."""
 
-    need: ClassVar[Need] = Need.LOOKUP
-    subject: str
     server: str
     address: str
     must_match: bool = True
-    excuse: str = ""
+    need = Need.LOOKUP
 
 
-@dataclass(frozen=True, slots=True)
-class PodPort:
+@dataclass(frozen=True)
+class PodPort(_Target):
     """The port of a pod to which a Service leads."""
 
-    need: ClassVar[Need] = Need.POD_PORT
-    subject: str
     address: str
     port: int
-    excuse: str = ""
+    need = Need.POD_PORT
 
 
-@dataclass(frozen=True, slots=True)
-class FromPod:
+@dataclass(frozen=True)
+class FromPod(_Target):
     """Traffic from the pod at `address`, which the node must forward. A plain `goal` is another pod's address."""
 
-    need: ClassVar[Need] = Need.POD_TRAFFIC
-    subject: str
     address: str
     goal: Connection | Lookup | str
-    excuse: str = ""
+    need = Need.POD_TRAFFIC
 
 
-# A target with an `excuse` is tried once. If it fails, it counts as untried, for that reason.
-Target = Request | Connection | ProxyHealth | Lookup | PodPort | FromPod
+Target = Request | Connection | Lookup | PodPort | FromPod
 
 
 def plan(facts: Facts, machine: Machine) -> list[Target]:
@@ -114,8 +97,11 @@ def plan(facts: Facts, machine: Machine) -> list[Target]:
     found: list[Target] = [Request(path, _OF_PROXY_AND_DNS if PROXY in path else _ANY_USER, path) for path in paths]
     if facts.copy:  # All other targets come from objects, which describe the original.
         return found
-    if server := joining.server(facts, machine):
-        found.append(Connection(joining.SUBJECT, *server))
+    found += _encrypted_lists(machine, list(facts.control_planes))
+    published = go_urls.parse_or_empty(settings.published_url(facts))
+    with contextlib.suppress(ValueError):  # The port is too large.
+        if published.hostname and settings.has_yet_to_join(facts, machine):
+            found.append(Connection(settings.CLUSTER_INFO, published.hostname, published.port or 443))
     if facts.knows("services") and facts.find(resources.NODES, machine.node_name):
         found += _pod_requests(facts, machine)
         found += _connections(facts, machine)
@@ -132,11 +118,19 @@ def kubeconfigs(machine: Machine) -> list[str]:
     return [path for path in dict.fromkeys((*named, *_KUBECONFIGS)) if path in machine.files]
 
 
+def _encrypted_lists(machine: Machine, servers: list[Machine]) -> Iterator[Request]:
+    """Ask an API server itself if the others have other keys. A response through the endpoint could be anyone's."""
+    if machine.runs("kube-apiserver") and len(set(map(settings.encryption, servers))) > 1:
+        own = settings.own_server(machine)
+        for resource in (resources.SECRETS, resources.CONFIGMAPS):
+            yield Request(resource.resource, (resource.path(),), settings.ADMIN_KUBECONFIG, server=own, need=Need.LIST)
+
+
 def _pod_requests(facts: Facts, machine: Machine) -> Iterator[Request]:
     running = {c.pod for c in machine.containers if c.namespace == "kube-system" and c.state == "CONTAINER_RUNNING"}
     of_proxy = get_in(facts.find(resources.CONFIGMAPS, f"kube-system/{PROXY}"), "data", "kubeconfig.conf") or ""
     # DNS pods go through the Service, which has a probe of its own. This way tests only their credentials.
-    servers = {PROXY: reading.kubeconfig_server(of_proxy), "kube-dns": f"https://{settings.running_server(facts)}"}
+    servers = {PROXY: reading.kubeconfig_server(of_proxy), "kube-dns": settings.running_server(facts)}
     service_address = get_in(facts.find(resources.SERVICES, "default/kubernetes"), "spec", "clusterIP") or ""
     for app, server in servers.items():
         for pod in reading.system_pods(facts, app):
@@ -144,7 +138,7 @@ def _pod_requests(facts: Facts, machine: Machine) -> Iterator[Request]:
             if is_ours and server and meta.name(pod) in running:
                 name = "" if app == PROXY else service_address
                 subject = f"pod/{meta.name(pod)}"
-                yield Request(subject, _OF_PROXY_AND_DNS, "", meta.uid(pod), server, _boot(machine), name)
+                yield Request(subject, _OF_PROXY_AND_DNS, "", meta.uid(pod), server, name, excuse=_boot(machine))
 
 
 def _boot(machine: Machine) -> str:
@@ -176,13 +170,13 @@ def _may_connect(facts: Facts, service: k8s.Service) -> bool:
     return facts.is_asked or _is_api(service) or service is settings.dns_service(facts)
 
 
-def _connections(facts: Facts, machine: Machine) -> Iterator[Connection | ProxyHealth]:
+def _connections(facts: Facts, machine: Machine) -> Iterator[Connection]:
     excuse = _proxy_excuse(facts, machine)
     slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
     has_newest = False
     for service in _services(facts):
         spec = service["spec"]
-        address = _cluster_ip(service)
+        address = ip_family.canonical(spec["clusterIP"])
         subject = str(ref("service", service))
         port = next((port for port in spec.get("ports") or () if port.get("protocol", "TCP") == "TCP"), None)
         if port is None or not _may_connect(facts, service):
@@ -194,13 +188,7 @@ def _connections(facts: Facts, machine: Machine) -> Iterator[Connection | ProxyH
             endpoints = _endpoints(slices.get(meta.key(service), []), port.get("name") or "", address)
             if 0 < len(endpoints) <= ENDPOINTS_MAX and not _is_guarded(facts, service):
                 has_newest = True
-                yield Connection(subject, address, port["port"], endpoints, excuse)
-    if machine.runs(PROXY):
-        yield ProxyHealth(machine.address, excuse=excuse)
-
-
-def _cluster_ip(service: k8s.Service) -> str:
-    return ip_family.canonical(service["spec"]["clusterIP"])
+                yield Connection(subject, address, port["port"], endpoints, excuse=excuse)
 
 
 def port_subject(service: k8s.Service, port: k8s.ServicePort) -> str:
@@ -220,7 +208,7 @@ def _pod_ports(facts: Facts, machine: Machine) -> Iterator[PodPort]:
         for port in service["spec"].get("ports") or ():
             number = pod_states.port_number(pod, port.get("targetPort", port["port"]))
             if number and port.get("protocol", "TCP") == "TCP":
-                yield PodPort(port_subject(service, port), pod["status"]["podIP"], number, excuse)
+                yield PodPort(port_subject(service, port), pod["status"]["podIP"], number, excuse=excuse)
 
 
 def _oldest(pods: Iterable[k8s.Pod]) -> k8s.Pod | None:
@@ -245,12 +233,12 @@ def _from_pod(facts: Facts, machine: Machine, of_node: Iterable[Target]) -> Iter
     address = pod["status"]["podIP"]
     for goal in of_node:
         if isinstance(goal, Connection | Lookup):
-            yield FromPod(goal.subject, address, goal, goal.excuse)
+            yield FromPod(goal.subject, address, goal, excuse=goal.excuse)
     peers = pods if facts.is_asked else reading.system_pods(facts, "kube-dns")
     for other in facts.powered:
         if other is not machine and (peer := _unrestricted_pod(facts, peers, other, "Ingress")):
             subject = f"{pod_states.where(peer)} on {other.name}"
-            yield FromPod(subject, address, peer["status"]["podIP"], _boot(machine) or _boot(other))
+            yield FromPod(subject, address, peer["status"]["podIP"], excuse=_boot(machine) or _boot(other))
 
 
 def _endpoints(slices: list[k8s.EndpointSlice], port_name: str, address: str) -> tuple[tuple[str, int], ...]:
@@ -276,7 +264,7 @@ def _lookups(facts: Facts, machine: Machine) -> Iterator[Lookup]:
     for service in chosen.values() if server else ():
         name = f"{meta.name(service)}.{meta.namespace(service)}.svc.{domain}"
         must_match = _is_api(service) or reading.age_s(service, facts.now) > DNS_CACHE_S
-        yield Lookup(name, server, _cluster_ip(service), must_match, excuse)
+        yield Lookup(name, server, ip_family.canonical(service["spec"]["clusterIP"]), must_match, excuse=excuse)
 
 
 def _dns_excuse(facts: Facts) -> str:

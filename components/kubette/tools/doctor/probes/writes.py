@@ -19,6 +19,7 @@ from kubette.client import resources
 from kubette.client.resources import Discovered, Resource
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
+from kubette.tools.doctor.commands import Ref, ref
 from kubette.tools.doctor.facts import Facts, Outcome
 from kubette.tools.doctor.probes import samples
 
@@ -76,20 +77,21 @@ def plain() -> list[Write]:
 
 def gates(facts: Facts) -> Iterator[Gate]:
     """Yield the gates whose failure refuses a request."""
-    yield from map(_gate_of, filter(_fails_closed, _webhooks(facts)))
+    yield from (_gate_of(hook) for _, hook in webhooks(facts) if fails_closed(hook))
     for resource, bindings in _POLICY_RESOURCES.items():
         policies = {meta.name(policy): policy["spec"] for policy in facts.listed(resource)}
         for binding in facts.listed(bindings):
             name = binding["spec"].get("policyName")
-            if name in policies and _fails_closed(policies[name]):
+            if name in policies and fails_closed(policies[name]):
                 matchers = (policies[name].get("matchConstraints") or {}, binding["spec"].get("matchResources") or {})
                 yield Gate(name, f"policy {name}", matchers, bool(policies[name].get("matchConditions")))
 
 
-def _webhooks(facts: Facts) -> Iterator[Object]:
+def webhooks(facts: Facts) -> Iterator[tuple[Ref, Object]]:
+    """Yield each admission webhook with its configuration."""
     for resource in WEBHOOK_RESOURCES:
         for configuration in facts.listed(resource):
-            yield from configuration.get("webhooks") or ()
+            yield from ((ref(resource, configuration), hook) for hook in configuration.get("webhooks") or ())
 
 
 def _gate_of(hook: Object) -> Gate:
@@ -97,7 +99,7 @@ def _gate_of(hook: Object) -> Gate:
     return Gate(hook["name"], f"webhook {hook['name']}", (matcher,), bool(hook.get("matchConditions")))
 
 
-def _fails_closed(gate: Mapping[str, Any]) -> bool:
+def fails_closed(gate: Mapping[str, Any]) -> bool:
     return bool(gate.get("failurePolicy", "Fail") == "Fail")
 
 
@@ -105,24 +107,24 @@ def may_call_webhook(facts: Facts, write: Write) -> bool:
     """Return whether a webhook's server might see a write. Selectors and conditions are taken to match."""
     if not all(map(facts.knows, WEBHOOK_RESOURCES)):
         return True
-    name = write.name or get_in(write.body, "metadata", "name")
-    for hook in _webhooks(facts):
+    name = write.name or samples.NAME
+    for _, hook in webhooks(facts):
         is_matched = _matches(_gate_of(hook), write.operation, write.resource, write.subresource, name)
-        if is_matched and _has_server(facts, hook):
+        if is_matched and has_server(facts, hook):
             return True
     return False
 
 
-def _has_server(facts: Facts, hook: Object) -> bool:
+def has_server(facts: Facts, hook: Object) -> bool:
     """Return False only if a call of the webhook surely fails inside the API server."""
     service = get_in(hook, "clientConfig", "service")
-    if service is None or not (facts.knows("services") and facts.knows("endpointslices")):
+    if service is None or not facts.knows("services"):
         return True
     key = f"{service.get('namespace')}/{service.get('name')}"
-    if get_in(facts.find(resources.SERVICES, key), "spec", "type") == "ExternalName":
-        return True
+    found = facts.find(resources.SERVICES, key)
+    is_unknown = get_in(found, "spec", "type") == "ExternalName" or not facts.knows("endpointslices")
     slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
-    return bool(reading.ready_endpoints(slices.get(key, ())))
+    return found is not None and (is_unknown or bool(reading.ready_endpoints(slices.get(key, ()))))
 
 
 def candidates(
@@ -173,9 +175,7 @@ def _creations(
         labels = _labels(gate, "objectSelector", "namespaceSelector")
         if not _selects(gate, "namespaceSelector", labels | {"kubernetes.io/metadata.name": samples.NAME}):
             return
-    if resource == resources.CUSTOMRESOURCEDEFINITIONS:
-        yield _creation(resource, namespace, samples.DEFINITION, labels)
-    elif resource.group_resource in samples.BODIES:
+    if resource.group_resource in samples.BODIES:
         yield _creation(resource, namespace, samples.BODIES[resource.group_resource], labels)
     elif existing:
         yield _creation(resource, namespace, {}, labels, original=meta.key(existing[0]))
@@ -186,8 +186,8 @@ def _creations(
 
 
 def _creation(resource: Resource, namespace: str, body: Object, labels: dict[str, str], original: str = "") -> Write:
-    name = get_in(body, "metadata", "name") or samples.NAME
-    head = {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": {"name": name, "labels": labels}}
+    metadata = {"name": samples.NAME, "labels": labels}
+    head = {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata}
     return Write("CREATE", resource, namespace, "", body | head, original=original)
 
 

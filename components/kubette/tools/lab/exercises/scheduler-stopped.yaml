@@ -16,7 +16,7 @@ vary:
       systemctl daemon-reload
       systemctl enable --now kube-scheduler
   pod: [web, portal]
-doctor: leader-lost
+doctor: manifest-missing
 alone: true
 creates: [namespace/lab, ((cause.manifest))]
 task: |

@@ -19,14 +19,13 @@ from unit.tools.doctor.breaks import (
     image_tag,
     listed,
     member,
-    oidc_failed,
+    never_filled,
     old_etcd,
     on,
     probed,
     restored_alone,
     spec,
     status,
-    token,
     unit,
     webhook,
     without_api,
@@ -57,7 +56,7 @@ STORIES: list[tuple[str, Break, str]] = [
     ),
     (
         "etcd-data-dir-wrong",
-        both(on(0, folders={"/var/lib/etcd": File("", 0o700)}, etcd=Etcd(error="x"))),
+        both(on(0, folders={"/var/lib/etcd": File("", 0o700)}, etcd=Etcd(error="x")), RESTORED),
         "it is empty",
     ),
     ("etcd-data-dir-open", on(0, folders={"/var/lib/etcd": File("member", 0o755)}), "Mode is 0755"),
@@ -66,13 +65,14 @@ STORIES: list[tuple[str, Break, str]] = [
         both(unit(0, "etcd", User="etcd"), on(0, manifests=(), etcd=None)),
         "chown -R etcd: /var/lib/etcd",
     ),
-    ("etcd-split", restored_alone, "cp10: cluster a, whose member list is a; cp11: cluster b"),
+    ("etcd-split", restored_alone, "cp10: cluster a; cp11: cluster b"),
     ("etcd-split", answering(ALONE, ALONE, ALONE), "these are 3 separate clusters"),
     ("etcd-split", answering(member(1), ALONE, member(3)), "cp0, cp2: cluster 7"),
     ("etcd-member-unreachable", answering(member(1, leader=0), member(2), member(3)), "does not follow"),
     ("etcd-unavailable", answering(member(1, leader=0), Etcd(error="x")), "these do not respond: m2, m3"),
     ("etcd-unavailable", answering(member(1, leader=0), member(2, leader=0)), "cannot agree on a read"),
     ("etcd-data-dir-not-mounted", flag("etcd", "data-dir", "/var/lib/etcd-new"), "no hostPath volume"),
+    ("kubeadm-init-unfinished", never_filled, "run its remaining phases"),
     ("etcd-emptied", both(emptied, RESTORED), "there is other data of etcd in /var/lib/etcd-new"),
     ("apiserver-stale-after-restore", stale("caches", ""), "at revision 900, but etcd is at 500"),
     ("clients-stale-after-restore", stale("watches", ' clients="system:node:node01"'), "ssh node01"),
@@ -125,13 +125,13 @@ STORIES: list[tuple[str, Break, str]] = [
                 labels={"component": "kube-apiserver"},
             ),
         ),
-        "within one minor",
+        "more than one minor version apart",
     ),
     ("kubelet-version-skew", status("nodes", "node01", nodeInfo={"kubeletVersion": "v1.38.0"}), "must not be newer"),
     (
         "kubelet-version-skew",
         status("nodes", "node01", nodeInfo={"kubeletVersion": "v1.33.1"}),
-        "at most 3 minor versions older",
+        "is too old for kube-apiserver v1.37.0",
     ),
     (
         "kube-proxy-version-skew",
@@ -154,7 +154,11 @@ STORIES: list[tuple[str, Break, str]] = [
         "MissingEndpoints",
     ),
     ("webhook-unavailable", listed("validatingwebhookconfigurations", webhook("policy")), 'service "policy" not found'),
-    ("webhook-unavailable", listed("mutatingwebhookconfigurations", webhook("web")), "no endpoints available"),
+    (
+        "webhook-unavailable",
+        both(listed("endpointslices"), listed("mutatingwebhookconfigurations", webhook("web"))),
+        "no endpoints",
+    ),
     (
         "csr-pending",
         listed(
@@ -163,7 +167,6 @@ STORIES: list[tuple[str, Break, str]] = [
         ),
         "kubectl describe csr/jane",
     ),
-    ("bootstrap-token-expired", listed("secrets", token(60)), 'token ID "abcdef"'),
     (
         "component-config-invalid",
         both(
@@ -187,7 +190,6 @@ STORIES: list[tuple[str, Break, str]] = [
         ),
         "inside the container",
     ),
-    ("oidc-provider-unreachable", oidc_failed(10), "connection refused"),
 ]
 # A load balancer may give the doctor any API server of a cluster that is being upgraded.
-HARMLESS = [oidc_failed(120), lambda facts: replace(facts, version="v1.36.0")]
+HARMLESS = [lambda facts: replace(facts, version="v1.36.0")]

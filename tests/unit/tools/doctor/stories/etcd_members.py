@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from kubette.tools.doctor.facts import Container, Etcd, Need
 from kubette.tools.doctor.failures import NO_RESPONSE
-from unit.tools.doctor.breaks import Break, both, emptied, flag, on, probed, without
+from unit.tools.doctor.breaks import Break, both, emptied, flag, on, probed, unjoined, without
 
 ADDRESSES = ("192.168.56.11", "192.168.56.22", "192.168.56.23")
 URLS = tuple(f"https://{address}:2380" for address in ADDRESSES)
@@ -59,7 +59,8 @@ BEGUN_ANEW = says(2, members=MEMBERS[2:], statuses=STATUSES[2:])
 RESTORED = both(trio, says(0, members=({**MEMBERS[0], "peerURLs": ["http://localhost:2380"]}, *MEMBERS[1:])))
 HALF_JOINED = both(
     on(2, etcd=None, commands=lambda m: {"kube-apiserver": m.commands["kube-apiserver"]}),
-    without(2, "/etc/kubernetes/kubelet.conf"),
+    unjoined(2),
+    without(2, "/var/lib/kubelet/config.yaml"),
 )
 RESTARTED = both(
     trio,
@@ -76,7 +77,7 @@ ALONE: list[tuple[str, Break, str]] = [
     (
         "etcd-member-refused",
         both(others_list(MEMBERS[2]), ends(2, "member c has already been bootstrapped")),
-        "remove the member c; add a member",
+        "remove the member c, which cannot start",
     ),
     (
         "etcd-member-refused",
@@ -113,7 +114,7 @@ ALONE: list[tuple[str, Break, str]] = [
 ]
 STORIES = [
     *ALONE,
-    ("etcd-member-left-behind", both(trio, on(2, node="deleted")), "remove the member c from etcd before you turn"),
+    ("etcd-member-left-behind", both(trio, on(2, node="deleted")), "deleting a Node leaves its member"),
     ("etcd-member-left-behind", both(others_list(MEMBERS[2]), on(2, is_reset=True, commands={}, etcd=None)), "wiped"),
     ("etcd-member-refused", ends(0, "walpb: crc mismatch"), "or else restore a snapshot"),
     ("etcd-unavailable", both(RESTARTED, ends(1, "x"), ends(2, "x")), "these do not respond: m1, m2"),

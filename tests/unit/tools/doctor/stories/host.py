@@ -12,7 +12,6 @@ from unit.tools.doctor.breaks import (
     Break,
     around,
     both,
-    container,
     listed,
     on,
     operation,
@@ -27,11 +26,6 @@ STORIES: list[tuple[str, Break, str]] = [
     ("host-disk-unwritable", lambda facts: replace(facts, disk_fault="/x: full", disk_remedy="free some"), "free some"),
     ("machine-disk-full", NO_SPACE, "no space left on device"),
     ("host-inotify-exhausted", on(1, inotify_error="too many open files"), "fs.inotify.max_user_instances"),
-    (
-        "host-inotify-exhausted",
-        container("etcd", "CONTAINER_EXITED", 1, "Error: inotify_add_watch /sys: no space left on device"),
-        "fs.inotify.max_user_watches",
-    ),
     ("installation-moved", lambda facts: replace(facts, moved_installation="/old/kubette"), "/old/kubette"),
     ("host-busy", both(BUSY, on(0, etcd=Etcd(error=NO_RESPONSE))), "these timeouts may be no fault: etcd"),
     (

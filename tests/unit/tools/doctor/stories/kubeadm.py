@@ -1,6 +1,6 @@
 """Stories about the addresses, names and settings with which a cluster was set up."""
 
-from kubette.tools.doctor import joining
+from kubette.tools.doctor import settings
 from kubette.tools.doctor.facts import Need
 from unit.tools.doctor.breaks import Break, both, container, file, flag, listed, on, probed, unjoined
 from unit.tools.doctor.healthy import KUBECONFIG, certificate, obj
@@ -24,7 +24,7 @@ def stored(published: str = KUBECONFIG, configuration: str = "kind: ClusterConfi
 
 def cut_off_from(host: str) -> Break:
     kubeconfig = KUBECONFIG.replace("192.168.56.11", host)
-    refused = probed(Need.SERVICE, joining.SUBJECT, "connection refused", "node01")
+    refused = probed(Need.SERVICE, settings.CLUSTER_INFO, "connection refused", "node01")
     return both(unjoined(1), stored(kubeconfig), file(0, ADMIN, kubeconfig), refused)
 
 
@@ -39,9 +39,9 @@ STORIES: list[tuple[str, Break, str]] = [
     ("cluster-info-outdated", both(unjoined(1), stored(KUBECONFIG.replace("56.11", "56.9"))), "192.168.56.9:6443"),
     ("kubeadm-config-unusable", both(unjoined(1), stored(configuration="a: b: c")), "not valid YAML"),
     ("kubeadm-config-unusable", both(unjoined(1), listed("configmaps", obj("cluster-info", "kube-public"))), "upload"),
-    ("join-blocked", cut_off_from("192.168.56.11"), "at 192.168.56.11:6443"),
-    ("join-blocked", cut_off_from("lb.test"), "at lb.test:6443"),
-    ("join-blocked", both(ELSEWHERE, cut_off_from("192.0.2.7")), "at 192.0.2.7:6443"),
+    ("join-blocked", cut_off_from("192.168.56.11"), "at https://192.168.56.11:6443"),
+    ("join-blocked", cut_off_from("lb.test"), "at https://lb.test:6443"),
+    ("join-blocked", both(ELSEWHERE, cut_off_from("192.0.2.7")), "at https://192.0.2.7:6443"),
     (
         "kubelet-identity-wrong",
         both(on(1, certificates=(BORROWED,)), probed(Need.CLIENT, KUBELET, "", "node01")),

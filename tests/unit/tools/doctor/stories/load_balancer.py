@@ -37,7 +37,7 @@ STORIES: list[tuple[str, Break, str]] = [
     ("load-balancer-port-taken", both(haproxy("bind 192.168.56.200:6443"), on(0, containers=())), "another port"),
     ("load-balancer-timeout-short", haproxy("timeout client 1h\ntimeout server 20000"), "silent for 20 s"),
     (
-        "load-balancer-failed",
+        "unit-not-running",
         haproxy("bind 192.168.56.200:8443", *NO_ADDRESS, state="failed"),
         "Cannot assign requested address",
     ),

@@ -68,7 +68,7 @@ STORIES: list[tuple[str, Break, str]] = [
         "failed to load kubelet config file, path: /x, error: bad",
     ),
     (
-        "kubelet-flag-unknown",
+        "kubelet-not-running",
         both(unit(1, "kubelet", **FAILED), on(1, journals={"kubelet": ("Error: unknown flag: --kontainer-runtime",)})),
         "unknown flag: --kontainer-runtime",
     ),
@@ -116,7 +116,8 @@ STORIES: list[tuple[str, Break, str]] = [
         both(
             kubelet_config("authentication: {x509: {clientCAFile: /other.crt}}"),
             file(0, "/other.crt", "-----BEGIN CERTIFICATE-----"),
-            certified("/other.crt", subject="CN=other"),
+            certified("/other.crt"),
+            probed(Need.LOGS, "node/controlplane", "Unauthorized", "controlplane"),
             certified("/client.crt"),
             flag("kube-apiserver", "kubelet-client-certificate", "/client.crt"),
         ),
@@ -151,7 +152,6 @@ STORIES: list[tuple[str, Break, str]] = [
         ),
         "no etcdd",
     ),
-    ("kube-proxy-crash-loop", container("kube-proxy", "CONTAINER_EXITED", 1, "Error: no config"), "no config"),
     ("node-missing", listed("nodes", healthy.node("controlplane"), keep=False), 'nodes "node01" not found'),
     (
         "node-not-ready",

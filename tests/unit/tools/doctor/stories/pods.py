@@ -15,10 +15,6 @@ from unit.tools.doctor.breaks import (
 )
 from unit.tools.doctor.healthy import obj, pod, waiting
 
-APART = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"labelSelector": {}}]}}
-SURPLUS = pending("0/2 nodes are available: 2 node(s) didn't match pod anti-affinity rules.", affinity=APART)
-SURPLUS["metadata"]["ownerReferences"] = [{"uid": "uid-default-web-1", "kind": "Pod", "controller": True}]
-
 
 def creating(**container: object) -> Break:
     main = {"name": "main", **container}
@@ -26,7 +22,6 @@ def creating(**container: object) -> Break:
 
 
 STORIES: list[tuple[str, Break, str]] = [
-    ("replicas-exceed-nodes", listed("pods", SURPLUS), "must keep apart"),
     (
         "pod-volume-missing",
         both(creating(), quick_event("FailedMount", "no space", WEB)),

@@ -84,7 +84,6 @@ STORIES = [
         both(program(ended(255, reason="Unknown")), status("pods", "broken", phase="Failed")),
         "not observed",
     ),
-    ("pod-logs-error", program(running(90), FORBIDDEN), "did not let"),
 ]
 HARMLESS = [
     both(program(running(3)), PROBED),
@@ -95,7 +94,5 @@ HARMLESS = [
     program(BACK_OFF, last=ended(255, reason="Unknown")),
     both(program(ended(143)), on(1, uptime_s=10)),
     both(program(running(3)), KILLED, on(1, uptime_s=10)),
-    program(running(900), FORBIDDEN, age_s=300),
-    program(running(90), "lookup example.com on 10.96.0.10:53: no such host"),
     both(nightly_job(120, FAILED_JOB), nightly_job(60, {"conditions": [{"type": "Complete", "status": "True"}]})),
 ]

@@ -39,7 +39,6 @@ STORIES = [
     ("ingress-broken", both(listed("secrets"), ingress(tls=[{"secretName": "tls"}])), "Secret tls does not exist"),
     ("binding-dangling", binding(role="viewer"), 'did you mean "view"?'),
     ("binding-dangling", binding(account="shop"), "ServiceAccount shop does not exist"),
-    ("pod-names-missing", listed("statefulsets", obj("db", "default", spec={"serviceName": "db"})), "no names in DNS"),
 ]
 HARMLESS = [
     ingress(),

@@ -8,13 +8,14 @@ from unit.tools.doctor.breaks import (
     container,
     file,
     flag,
-    image_of,
+    journal,
     manifest,
     on,
     without_modes,
 )
 from unit.tools.doctor.healthy import PKI
 
+NO_IMAGE = "failed to StartContainer with ErrImagePull: registry.k8s.io/etdc: not found"
 STORIES: list[tuple[str, Break, str]] = [
     (
         "component-volume-wrong",
@@ -40,23 +41,12 @@ STORIES: list[tuple[str, Break, str]] = [
         "nothing starts kube-scheduler",
     ),
     (
-        "static-pod-image-not-found",
+        "static-pod-not-started",
         both(
-            image_of("kube-scheduler", "registry.k8s.io/kube-sheduler:v1.37.0"),
-            on(
-                0,
-                journals={
-                    "kubelet": (
-                        (
-                            'E1] "PullImage from image service failed" err="not found" '
-                            'image="registry.k8s.io/kube-sheduler:v1.37.0"'
-                        ),
-                    )
-                },
-            ),
-            on(0, containers=lambda m: tuple(c for c in m.containers if c.name != "kube-scheduler")),
+            journal(0, f'ERROR "Error syncing pod" err="{NO_IMAGE}" pod="kube-system/etcd-controlplane" podUID="1"'),
+            on(0, containers=lambda m: m.containers[1:]),
         ),
-        "an image that cannot be pulled",
+        "etdc: not found",
     ),
     (
         "component-flag-invalid",
@@ -104,11 +94,6 @@ STORIES: list[tuple[str, Break, str]] = [
         "apiserver-etcd-endpoint-wrong",
         flag("kube-apiserver", "etcd-servers", "http://127.0.0.1:2379"),
         "etcd listens at https://",
-    ),
-    (
-        "admission-plugin-disabled",
-        flag("kube-apiserver", "disable-admission-plugins", "ServiceAccount"),
-        "ServiceAccount",
     ),
     ("authorization-mode-wrong", flag("kube-apiserver", "authorization-mode", "AlwaysAllow"), "everybody"),
     ("authorization-mode-wrong", flag("kube-apiserver", "authorization-mode", "Node"), "Forbidden"),

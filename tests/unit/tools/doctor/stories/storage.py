@@ -24,6 +24,6 @@ STORIES = [
     ("claim-pending", both(claim(), volume("Bound", claimRef={"namespace": "a", "name": "b"})), "the claim a/b"),
     ("claim-pending", both(claim(storageClassName="standard"), MOUNTED), "nodeName bypasses"),
     ("object-stuck", both(being_deleted("persistentvolumeclaims", "data", "default"), MOUNTED), "used by pod/web-1"),
-    ("claim-lost", claim("Lost", volumeName="disk"), "disk does not exist"),
+    ("claim-pending", claim("Lost", volumeName="disk"), "disk does not exist"),
 ]
 HARMLESS = [claim(storageClassName="standard"), volume("Released")]

@@ -5,7 +5,7 @@ from kubette.tools.doctor.facts import (
 )
 from unit.tools.doctor.breaks import (
     BACKED,
-    STUCK_CRD,
+    STUCK_NAMESPACE,
     UNDECLARED,
     Break,
     being_deleted,
@@ -17,7 +17,7 @@ from unit.tools.doctor.breaks import (
     spec,
     status,
 )
-from unit.tools.doctor.healthy import obj, pod, stamp, waiting
+from unit.tools.doctor.healthy import obj, pod, waiting
 
 
 def member_of_set(revision: str) -> Break:
@@ -39,12 +39,6 @@ def autoscaler(reason: str, message: str) -> Break:
     return listed("horizontalpodautoscalers", obj("web", "default", status={"conditions": [inactive]}))
 
 
-def warned(kind: str, count: int = 3, ago_s: float = 5) -> Break:
-    about = {"kind": kind, "namespace": "shop", "name": "a"}
-    told = {"type": "Warning", "reason": "NoIssuer", "message": "none", "count": count, "lastTimestamp": stamp(ago_s)}
-    return listed("events", obj("e", "shop", involvedObject=about, **told))
-
-
 def caveat() -> Break:
     event = obj("e", "shop", involvedObject={"kind": "Pod", "name": "a"}, reason="ImageNotPulled", message="Text.")
     event["metadata"]["labels"] = {"kubette.dev/caveat": "true"}
@@ -62,27 +56,21 @@ HARMLESS = [
     refused("statefulsets", replicas=1),
     refused("jobs", conditions=[{"type": "Complete", "status": "True"}]),
     autoscaler("ScalingDisabled", ""),
-    warned("Certificate", count=1),
-    warned("Certificate", ago_s=200),
-    warned("Pod"),
 ]
 STORIES: list[tuple[str, Break, str]] = [
     ("pods-refused", refused("jobs"), "job/a"),
     ("pods-refused", refused("statefulsets"), "must specify cpu"),
     ("pods-refused", refused("daemonsets", desiredNumberScheduled=2), "daemonset/a"),
     ("autoscaler-failing", autoscaler("FailedGetResourceMetric", "missing request for cpu"), "missing request for cpu"),
-    ("warning-repeats", warned("Certificate", count=30, ago_s=200), "kubectl describe certificate/a -n shop"),
     ("caveat", caveat(), "ImageNotPulled: Text."),
-    ("rollout-paused", spec("deployments", "coredns", paused=True), "do not follow its template"),
     ("budgets-overlap", both(budget("a"), budget("b")), "poddisruptionbudget/a, b"),
     ("budget-blocks-drain", both(budget("a"), spec("nodes", "node01", unschedulable=True)), "web-1 stays on its"),
-    ("daemonset-without-nodes", status("daemonsets", "kube-proxy", observedGeneration=1), "wants no pods"),
     ("service-address-pending", spec("services", "web", type="LoadBalancer", loadBalancerClass="a"), "Class a"),
     ("service-limited", both(listed("endpointslices"), spec("services", "web", selector=None)), "no selector"),
-    ("service-limited", both(BACKED, spec("services", "web", internalTrafficPolicy="Local")), "only for clients on"),
+    ("service-limited", both(BACKED, spec("services", "web", internalTrafficPolicy="Local")), "so it works only on"),
     ("service-selects-nothing", spec("services", "web", selector={"app": "web", "a": "b"}), "none has a=b"),
     ("pod-outdated", member_of_set("db-old"), "statefulset/db waits"),
-    ("crd-stuck", STUCK_CRD, "widgets.example.com/first (example.com/hold)"),
+    ("namespace-stuck", STUCK_NAMESPACE, "widgets.example.com/first -n old (example.com/hold)"),
     ("object-stuck", being_deleted("secrets", "kept", "team"), "kubectl describe secrets/kept -n team"),
     ("service-selects-nothing", spec("services", "web", selector={"app": "wbe"}), 'did you mean "app=web"?'),
     (
@@ -96,11 +84,6 @@ STORIES: list[tuple[str, Break, str]] = [
         "service-target-port-wrong",
         spec("services", "web", ports=[{"port": 80, "targetPort": "htp"}]),
         'did you mean "http"?',
-    ),
-    (
-        "service-without-endpoints",
-        status("pods", "web-1", conditions=[{"type": "Ready", "status": "False"}]),
-        "none of them is Ready",
     ),
     (
         "pods-refused",
@@ -136,11 +119,6 @@ STORIES: list[tuple[str, Break, str]] = [
         "kubectl describe deployment/coredns",
     ),
     (
-        "service-account-missing",
-        listed("serviceaccounts", obj("default", "kube-system"), keep=False),
-        "default/default",
-    ),
-    (
         "namespace-stuck",
         listed(
             "namespaces",
@@ -169,10 +147,5 @@ STORIES: list[tuple[str, Break, str]] = [
             ),
         ),
         "minAvailable 2 of 2 pods",
-    ),
-    (
-        "quota-used-up",
-        listed("resourcequotas", obj("q", "default", status={"hard": {"pods": "2"}, "used": {"pods": "2"}})),
-        "pods: used 2 of 2",
     ),
 ]
