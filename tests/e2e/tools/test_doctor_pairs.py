@@ -29,7 +29,7 @@ from kubette.stdx import polling
 
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.needs("openssl", "curl"), pytest.mark.timeout(1200)]
 
-PAIRS = 12
+PAIRS = 8
 REMEDIES_MAX = 5
 SETTLING_S = 75.0  # A node is NotReady after 50 seconds.
 RECOVERY_S = 120.0

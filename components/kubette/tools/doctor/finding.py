@@ -104,7 +104,7 @@ class Seen:
     role: Role | None = None
     on: tuple[str, ...] = ()  # the machines or the object whose part it is, if `where` does not tell
     needs: tuple[Part, ...] = ()  # the prerequisites of this case, beyond those of its part
-    explains: tuple[Part, ...] = ()  # the other parts that it breaks
+    explains: tuple[Part, ...] = ()  # the other parts for which it plays the same role
     # Selects the cases that this one may have caused. They stay as evidence, but its remedy replaces theirs.
     suspects: Callable[["Case"], bool] | None = None
 
@@ -180,12 +180,11 @@ def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
     """Return the cases that no other one explains: errors, warnings, then notes, each in the table's order."""
     cases = _cases(facts, conditions)
     # What was never set up is no fault, and what waits for it must not count as broken.
-    absent = _own_places(case for case in cases if case.role is Role.OUTAGE and not case.is_fault)
+    absent = _hit(case for case in cases if case.role is Role.OUTAGE and not case.is_fault)
     cases = [case for case in cases if absent.isdisjoint(case.prerequisites())]
-    broken = _own_places(case for case in cases if case.role is not Role.FLAW and case.is_fault)
+    broken = _hit(case for case in cases if case.role is not Role.FLAW and case.is_fault)
     judged = [case for case in cases if broken.isdisjoint(case.prerequisites())]
-    causes = [case for case in judged if case.role is not Role.SYMPTOM and case.is_fault]
-    explained = {place for case in causes for place in case.places(case.part, *case.seen.explains)}
+    explained = _hit(case for case in judged if case.role is not Role.SYMPTOM and case.is_fault)
     shown = [case for case in judged if case.role is not Role.SYMPTOM or explained.isdisjoint(case.possible_causes())]
     shown = [_without_harmful_restart(case, shown, broken) for case in shown]
     for suspect in [case for case in shown if case.seen.suspects]:
@@ -194,8 +193,8 @@ def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
     return sorted(found, key=lambda finding: _SEVERITIES.index(finding.severity))
 
 
-def _own_places(cases: Iterable[Case]) -> set[_Place]:
-    return {place for case in cases for place in case.places(case.part)}
+def _hit(cases: Iterable[Case]) -> set[_Place]:
+    return {place for case in cases for place in case.places(case.part, *case.seen.explains)}
 
 
 def _cases(facts: Facts, conditions: Iterable[Condition]) -> list[Case]:

@@ -20,6 +20,7 @@ from .breaks import (
     emptied,
     file,
     flag,
+    kubelet_config,
     listed,
     never_filled,
     on,
@@ -164,6 +165,27 @@ def test_the_servers_certificate_is_not_blamed_for_a_name_that_one_client_has_ma
     astray = file(0, ADMIN_CONF, healthy.KUBECONFIG.replace("192.168.56.11", "127.0.0.1"))
     refused = probed(Need.CLIENT, ADMIN_CONF, "x509: certificate is valid for a, not 127.0.0.1", "controlplane")
     assert fault_ids(astray, refused) == ["kubeconfig-server-wrong"]
+
+
+def test_a_kubeconfig_is_not_blamed_for_a_server_that_nothing_starts() -> None:
+    local = file(0, ADMIN_CONF, healthy.KUBECONFIG.replace("192.168.56.11", "alias"))
+    gone = on(0, manifests=lambda m: tuple(each for each in m.manifests if each.name != "kube-apiserver"))
+    assert fault_ids(trio, local, gone, probed(Need.CLIENT, ADMIN_CONF, "connection refused", "cp0")) == [
+        "manifest-missing"
+    ]
+
+
+def test_a_kubelets_ca_is_not_blamed_for_a_foreign_certificate_of_the_api_server() -> None:
+    assert fault_ids(
+        kubelet_config(f"{{authentication: {{x509: {{clientCAFile: {PKI}/ca.crt}}}}, clusterDNS: [10.96.0.10]}}"),
+        flag("kube-apiserver", "kubelet-client-certificate", f"{PKI}/apiserver-etcd-client.crt"),
+        probed(Need.LOGS, "node/controlplane", "Unauthorized", "controlplane"),
+    ) == ["certificate-not-trusted"]
+
+
+def test_no_restore_is_advised_for_an_api_server_that_looks_below_another_prefix() -> None:
+    (found,) = faults(emptied, flag("kube-apiserver", "etcd-prefix", "/other"))
+    assert "restore" not in found.remedy
 
 
 def rollout(newest: dict) -> Break:

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from kubette.apimachinery import timestamps
 from kubette.program_options.definitions import command_lines
-from kubette.tools.doctor import commands, evidence, failures, parts, reading, remedies, settings
+from kubette.tools.doctor import commands, etcd_view, evidence, failures, parts, reading, remedies, settings
 from kubette.tools.doctor.evidence import Proof
 from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need
 from kubette.tools.doctor.failures import Failure
@@ -197,7 +197,9 @@ def trust(facts: Facts, machine: Machine) -> Iterator[Seen]:
         if _foreign(machine, path, authority):
             what = f"{component}: --{flag}={path}"
             why = f"this certificate was not signed by the CA of {judge} --{judge_flag}={authority}"
-            remedy = f"correct one of these flags; the first is in {machine.file_to_edit(component, path)}"
+            remedy = (
+                f"find out which flag or file was changed; the first flag is in {machine.file_to_edit(component, path)}"
+            )
             yield Seen(machine.name, what, why, remedy, explains=parts.spoilt_by("kube-apiserver"))
 
 
@@ -288,7 +290,8 @@ def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
     known = {f"https://{facts.endpoint}", *map(settings.own_server, facts.control_planes)}
     for machine, proof in _refused(facts, *failures.OF_CONNECTION, Failure.NOT_TLS, Failure.WRONG_NAME):
         server = settings.server(machine, proof.thing)
-        if server.rstrip("/") not in known:
+        is_own = server.endswith(f":{machine.api_port}") and etcd_view.is_loopback(server) and machine.is_control_plane
+        if server.rstrip("/") not in known and (not is_own or "x509" in proof.observation):
             why = f"the other clients use https://{facts.endpoint}, and this file names {server}"
             yield _of_kubeconfig(machine, proof, why, remedies.set_server(facts, machine, proof))
 

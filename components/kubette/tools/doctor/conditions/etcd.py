@@ -135,6 +135,8 @@ def emptied(facts: Facts, machine: Machine) -> Iterator[Seen]:
     if others := [path for path in _with_data(machine) if path != used]:
         choice = f"etcd uses the machine's {used}, but there is other data of etcd in {' and '.join(others)}"
         remedy = f"{choice}; point the volume's hostPath or --data-dir to the right one. Without such data: {remedy}"
+    if prefix := machine.flags("kube-apiserver").get("etcd-prefix"):
+        remedy = f"kube-apiserver sees only the keys below its --etcd-prefix={prefix}, so look for data below others"
     yield Seen(machine.name, proof.observation, why, remedy, names_cause=True)
 
 

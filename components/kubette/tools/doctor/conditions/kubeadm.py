@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from kubette.client import resources
 from kubette.tools.doctor import evidence, parts, settings
-from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
+from kubette.tools.doctor.facts import Facts, Machine, Need
 from kubette.tools.doctor.finding import POWERED, Seen
 from kubette.tools.doctor.parts import BOOTSTRAP, DISCOVERY, FILES, JOIN, KUBECONFIGS, OBJECTS
 from kubette.tools.doctor.settings import KUBELET_CLIENT, KUBELET_KUBECONFIG
@@ -14,24 +14,19 @@ _KUBEADM_CONFIG = "kube-system/kubeadm-config"
 _STORED = (settings.CLUSTER_INFO, _KUBEADM_CONFIG, "kube-system/kubelet-config")
 
 
-def _error_of_absence(facts: Facts, machine: Machine, address: str) -> str:
-    """Return an error that a machine would not get for one of its own addresses."""
-    target = rf"tcp \[?{re.escape(address)}\]?:\d+: "
-    pattern = rf"listen {target}bind: cannot assign requested address|dial {target}connect: no route to host"
-    errors = [probe.detail for probe in facts.tried(Need.CLIENT, Outcome.FAILED, machine.name)]
-    last_words = machine.log("etcd")[-3:] if machine.has_ended("etcd") else ()
-    found = re.search(pattern, "\n".join([*last_words, *errors]))
-    return found[0] if found else ""
-
-
 @FILES.error("advertise-address-wrong", "a control plane lacks the address that it advertises", POWERED)
 def _foreign_address(facts: Facts, machine: Machine) -> Iterator[Seen]:
     address = settings.api_address(machine)
-    if address == machine.address or not (error := _error_of_absence(facts, machine, address)):
+    # A machine would get neither error for one of its own addresses.
+    target = rf"tcp \[?{re.escape(address)}\]?:\d+: "
+    pattern = rf"listen {target}bind: cannot assign requested address|dial {target}connect: no route to host"
+    errors = [probe.detail for probe in facts.failed(Need.CLIENT, machine.name)]
+    last_words = machine.log("etcd")[-3:] if machine.has_ended("etcd") else ()
+    if address == machine.address or not (error := re.search(pattern, "\n".join([*last_words, *errors]))):
         return
     why = f"the control plane was set up for the address {address}, but this machine has {machine.address}"
     remedy = f"give the machine {address} again; or, if it has never worked, set it up anew for {machine.address}"
-    yield Seen(machine.name, error, why, remedy, explains=parts.spoilt_by("etcd", "kube-apiserver"))
+    yield Seen(machine.name, error[0], why, remedy, explains=parts.spoilt_by("etcd", "kube-apiserver"))
 
 
 @BOOTSTRAP.outage("kubeadm-init-unfinished", "the setup has not got as far as storing the cluster's settings", POWERED)

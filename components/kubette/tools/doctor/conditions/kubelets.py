@@ -1,5 +1,6 @@
 """Pure: finds kubelets and runtimes that run, but cannot register, serve the API server or start a pod."""
 
+import itertools
 import re
 from collections.abc import Iterator, Sequence
 
@@ -172,7 +173,9 @@ def server_closed(facts: Facts, machine: Machine) -> Iterator[Seen]:
 def client_ca_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     file = settings.of_kubelet(machine, "client-ca-file", "authentication", "x509", "clientCAFile")
     authority = machine.certificate(file) if facts.failed(Need.LOGS, machine.name) else None
-    shown = (m.certificate(m.flags("kube-apiserver").get("kubelet-client-certificate", "")) for m in facts.powered)
+    # If the kubelet has the cluster's own CA, then the API server's certificate is the odd one.
+    flags = itertools.product(facts.powered, ("kubelet-client-certificate", "client-ca-file"))
+    shown = (server.certificate(server.flags("kube-apiserver").get(flag, "")) for server, flag in flags)
     signers = {certificate.signer_key for certificate in shown if certificate and certificate.signer_key}
     if authority and signers and signers.isdisjoint(authority.all_keys):
         why = f"this CA has not signed the API server's client certificate, so {_NO_STREAMS}"
@@ -180,7 +183,7 @@ def client_ca_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, f"clientCAFile: {file}", why, remedy)
 
 
-@PROCESSES.error("static-pod-not-started", "a static pod's container cannot be started", POWERED)
+@PROCESSES.outage("static-pod-not-started", "a static pod's container cannot be started", POWERED)
 def static_pod_not_started(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report a container that never ran. It has no log, so only the kubelet's journal has the cause."""
     for manifest in machine.manifests:

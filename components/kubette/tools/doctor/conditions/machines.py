@@ -12,7 +12,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import commands, evidence, parts, reading, remedies, settings
 from kubette.tools.doctor.facts import BALANCERS, CONTROL_PLANE, HOLLOW_NODES, Facts, Machine, Need, Outcome, names
 from kubette.tools.doctor.finding import MACHINES, POWERED, Remedy, Role, Seen
-from kubette.tools.doctor.parts import FILES, FOUNDING, JOIN, KUBELET, POWER, PROCESSES, RUNTIME
+from kubette.tools.doctor.parts import FILES, FOUNDING, JOIN, KUBELET, LOOKUPS, POWER, PROCESSES, RUNTIME
 
 _CONFIG_ERROR = re.compile(r"(failed to load [Kk]ubelet config file.*|.*KubeletConfiguration.*)")
 _FOUND_CLUSTER = "set up the first control plane; see kubeadm init --help"
@@ -223,7 +223,7 @@ def static_pod_path(_: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, why, remedy, explains=parts.spoilt_by(*CONTROL_PLANE))
 
 
-@FILES.error("kubelet-cluster-dns-wrong", "pods are given a DNS server that is not the cluster's", POWERED)
+@LOOKUPS.error("kubelet-cluster-dns-wrong", "pods are given a DNS server that is not the cluster's", POWERED)
 def cluster_dns(facts: Facts, machine: Machine) -> Iterator[Seen]:
     address = get_in(settings.dns_service(facts), "spec", "clusterIP")
     is_known = facts.find(resources.NODES, machine.node_name) and settings.kubelet_config(machine)
@@ -233,4 +233,4 @@ def cluster_dns(facts: Facts, machine: Machine) -> Iterator[Seen]:
     if address and is_known and not may_work and ip_family.canonical(configured) != ip_family.canonical(address):
         why = f"the Service of the cluster's DNS is at {address}, but this node gives its pods another server"
         remedy = f"{settings.correction(machine, 'cluster-dns', 'clusterDNS')}; only new pods get the new address"
-        yield Seen(machine.name, f"clusterDNS: {configured or '(not set)'}", why, remedy, explains=(parts.LOOKUPS,))
+        yield Seen(machine.name, f"clusterDNS: {configured or '(not set)'}", why, remedy)

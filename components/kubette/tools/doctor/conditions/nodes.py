@@ -128,7 +128,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
 
 def _missing_addon(part: Part, seen: Seen) -> Seen:
     """Make a case one about an object, which can be judged even while the add-on's prerequisites are broken."""
-    return replace(seen, part=OBJECTS, role=Role.FLAW, explains=(part,))
+    return replace(seen, part=OBJECTS, role=Role.OUTAGE, explains=(part,))
 
 
 @PROXY.symptom("kube-proxy-missing", "no kube-proxy runs on a node")

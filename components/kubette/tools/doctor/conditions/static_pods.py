@@ -63,7 +63,7 @@ def duplicate(_: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, what, why, remedies.move_manifests_aside(machine, proofs), explains=explains)
 
 
-@FILES.error("manifest-missing", "a control plane component has no manifest", _kubeadm_control_planes)
+@FILES.outage("manifest-missing", "a control plane component has no manifest", _kubeadm_control_planes)
 def missing(facts: Facts, machine: Machine) -> Iterator[Seen]:
     if settings.static_pod_path(machine) not in ("", MANIFESTS):
         return

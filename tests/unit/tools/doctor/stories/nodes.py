@@ -116,7 +116,7 @@ STORIES: list[tuple[str, Break, str]] = [
         both(
             kubelet_config("authentication: {x509: {clientCAFile: /other.crt}}"),
             file(0, "/other.crt", "-----BEGIN CERTIFICATE-----"),
-            certified("/other.crt"),
+            certified("/other.crt", key="another"),
             probed(Need.LOGS, "node/controlplane", "Unauthorized", "controlplane"),
             certified("/client.crt"),
             flag("kube-apiserver", "kubelet-client-certificate", "/client.crt"),
