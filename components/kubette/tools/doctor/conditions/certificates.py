@@ -198,7 +198,7 @@ def trust(facts: Facts, machine: Machine) -> Iterator[Seen]:
             what = f"{component}: --{flag}={path}"
             why = f"this certificate was not signed by the CA of {judge} --{judge_flag}={authority}"
             remedy = (
-                f"find out which flag or file was changed; the first flag is in {machine.file_to_edit(component, path)}"
+                "find out which of these two flags, or of their files, was changed"
             )
             yield Seen(machine.name, what, why, remedy, explains=parts.spoilt_by("kube-apiserver"))
 
