@@ -63,6 +63,22 @@ Files = dict[tuple[str, str], bytes]  # by machine and path
 def pair(number: int) -> list[Breakage]:
     chance = random.Random(f"{rotation.seed()} {number}")
     usable = [each for each in breakages.every() if each.style == "kubeadm"]
+    while not can_be_applied(chosen := draw(chance, usable)):
+        pass
+    return chosen
+
+
+def can_be_applied(chosen: list[Breakage]) -> bool:
+    names = {each.name for each in chosen}
+    if "kubelet-eviction-signal" in names:  # It edits a line that this cluster's kubelets do not have.
+        return False
+    # Only a kubelet that still runs can be paused.
+    return "fault-unhealed" not in names or not any(
+        each.target in ("kubelet", "containerd") for each in chosen if each.name != "fault-unhealed"
+    )
+
+
+def draw(chance: random.Random, usable: list[Breakage]) -> list[Breakage]:
     first = chance.choice([each for each in usable if each.cure])
     # A second draft of a manifest would undo the first, and a kubelet that was reset has no files left to break.
     is_exclusive = first.target in (*CONTROL_PLANE, "kube-proxy", "host") or first.name == "node-reset"
@@ -98,6 +114,15 @@ def files(cluster: Cluster) -> Files:
             if real.is_file():
                 found[machine, f"/{path.relative_to(root)}"] = real.read_bytes()
     return found
+
+
+def untouched(healthy: Files, broken: Files) -> Files:
+    """Return the files that no breakage has changed. A key is left out with its certificate: renewal replaces both."""
+    same = dict(healthy.items() & broken.items())
+    for machine, path in healthy.keys() - same.keys():
+        if path.endswith(".crt") and not path.endswith("ca.crt"):
+            same.pop((machine, path.removesuffix(".crt") + ".key"), None)
+    return same
 
 
 def passing_checks(cluster: Cluster) -> set[str]:
@@ -154,7 +179,7 @@ def test_the_advice_for_two_breakages_harms_nothing_that_is_sound(cluster: Clust
         if chosen[0].target in CONTROL_PLANE:
             settled(cluster)  # Otherwise the next one could keep it from taking effect until a remedy is typed.
         patients.apply(cluster, chosen[1])
-        sound = dict(files(cluster).items() & healthy.items())
+        sound = untouched(healthy, files(cluster))
         typed: list[tuple[str, str]] = []
         for _ in range(REMEDIES_MAX):
             findings, passing = settled(cluster)
