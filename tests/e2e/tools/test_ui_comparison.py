@@ -1,6 +1,6 @@
 """Generates faults, drains, scalings and rollbacks, lets each settle, and compares the page with kubectl.
 
-An ordinary run takes a few steps, and `--long` takes 200. KUBETTE_TEST_SEED chooses them.
+An ordinary run takes a few steps, and `--long` adds 200 on two clusters. KUBETTE_TEST_SEED chooses them.
 """
 
 import random
@@ -182,23 +182,25 @@ class Walk:
         return found and found | {"problems": self.page.locator(".problems li").all_inner_texts()}
 
 
-@pytest.mark.timeout(0)
-def test_the_page_agrees_with_kubectl_and_the_machines_after_each_step(new_cluster, tmp_path, is_long):
+@pytest.mark.batch
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("walk_name", ["short", *(pytest.param(name, marks=pytest.mark.long) for name in ("a", "b"))])
+def test_the_page_agrees_with_kubectl_and_the_machines_after_each_step(new_cluster, tmp_path, walk_name):
     config = tmp_path / "config.yaml"
     config.write_text(lost_nodes.QUICK_CONFIG)
-    cluster = new_cluster("compared")
+    cluster = new_cluster(f"compared-{walk_name}")
     cluster.up(f"--config={config}", f"--workers={len(WORKERS)}")
     cluster.kubectl("create", "namespace", "other")
     for namespace in ("default", "other"):
         cluster.kubectl.in_namespace(namespace).apply(*workloads(namespace))
     with pages.served(cluster) as served, pages.chromium() as browser, pages.opened(browser, served.url) as page:
-        chance = random.Random(rotation.seed())
+        chance = random.Random(f"{rotation.seed()} {walk_name}")
         walk = Walk(cluster, page, chance)
         walk.reload()
         walk.settled()
         walk.checkpoint()
         differences = []
-        for number in range(1, 201 if is_long else 9):
+        for number in range(1, 9 if walk_name == "short" else 101):
             print(number, walk.step(), flush=True)
             walk.settled()
             node = chance.choice(WORKERS)
