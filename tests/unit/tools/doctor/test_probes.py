@@ -189,6 +189,35 @@ async def test_a_lookup_must_return_the_services_address(
     assert detail.partition(": ")[2] == cause
 
 
+@pytest.mark.usefixtures("one_patient_attempt")
+@pytest.mark.parametrize(
+    ("response", "cause"),
+    [
+        (b"HTTP/1.1 200 OK\r\n\r\n", ""),
+        (b"HTTP/1.1 503 Service Unavailable\r\n\r\n", "503 Service Unavailable"),
+        (b"", "EOF"),
+        (b"SSH-2.0\r\n\r\n", "malformed HTTP response"),
+    ],
+)
+async def test_kube_proxy_is_judged_only_if_its_health_port_is_open(
+    monkeypatch: pytest.MonkeyPatch, response: bytes, cause: str
+) -> None:
+    async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(response)
+        writer.close()
+
+    target = targets.ProxyHealth("kube-proxy", "127.0.0.1")
+    with socket.socket() as port:
+        port.bind(("127.0.0.1", 0))
+        monkeypatch.setattr(from_machines, "_PROXY_HEALTH_PORT", port.getsockname()[1])
+        assert (await from_machines.try_patiently(target))[0] is Outcome.UNTRIED
+        async with await asyncio.start_server(respond, sock=port):
+            outcome, detail = await from_machines.try_patiently(target)
+    assert outcome is (Outcome.FAILED if cause else Outcome.WORKED)
+    assert detail.partition(": ")[2] == cause
+
+
 def test_a_kubeconfigs_server_is_that_of_its_current_context() -> None:
     document = {
         "clusters": [{"name": name, "cluster": {"server": f"https://{name}"}} for name in ("old", "new")],

@@ -6,22 +6,25 @@ The process prints one line of JSON for each result. No credential leaves its ma
 import asyncio
 import contextlib
 import dataclasses
+import errno
 import functools
 import json
 import socket
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 
+import aiohttp
 import dnslib
 
 from kubette.client import kubeconfig, rest
 from kubette.cluster.access import on_machines
 from kubette.component_base import error_text
+from kubette.component_base.http import http_client
 from kubette.stdx import ip_family, polling, system_errors
 from kubette.tools.doctor import failures
 from kubette.tools.doctor.facts import Need, Outcome, Probe
 from kubette.tools.doctor.probes import lists, pod_networks
-from kubette.tools.doctor.probes.targets import Connection, FromPod, Lookup, PodPort, Request, Target
+from kubette.tools.doctor.probes.targets import Connection, FromPod, Lookup, PodPort, ProxyHealth, Request, Target
 
 TIMEOUT_S = 10.0  # for the whole process
 ATTEMPT_S = 1.5  # for a connection or a query, which normally takes milliseconds
@@ -29,6 +32,7 @@ REQUEST_S = 4.0  # The API server is busy with the other probes.
 # A failure must last this long, because rules and tokens follow a change only after a moment.
 RETRY_S = 2.0
 RETRY_PAUSE_S = 1.0
+_PROXY_HEALTH_PORT = 10256
 _DNS_PORT = 53
 _DISCARD_PORT = 9  # No application listens here, so the pod's kernel responds.
 
@@ -167,6 +171,24 @@ async def _connection(target: Connection, pid: int | None = None) -> Result:
     return Outcome.FAILED, error
 
 
+async def _proxy_health(target: ProxyHealth) -> Result:
+    url = f"http://{ip_family.host_port(target.address, _PROXY_HEALTH_PORT)}/livez"
+    try:
+        async with http_client.session(REQUEST_S) as session, session.get(url, allow_redirects=False) as response:
+            if response.status == 200:
+                return _WORKED
+            cause = f"{response.status} {response.reason}"
+    except OSError as error:
+        if error.errno == errno.ECONNREFUSED:
+            return Outcome.UNTRIED, f"its health check is not at {url}"
+        cause = _cause(error)
+    except aiohttp.ServerDisconnectedError:
+        cause = "EOF"
+    except aiohttp.ClientError:
+        cause = "malformed HTTP response"
+    return Outcome.FAILED, f'Get "{url}": {cause}'
+
+
 async def _lookup(target: Lookup, pid: int | None = None) -> Result:
     failure = f"lookup {target.subject} on {ip_family.host_port(target.server, _DNS_PORT)}"
     kind = "A" if ip_family.of(target.address) == ip_family.IPV4 else "AAAA"
@@ -204,6 +226,7 @@ async def _exchange(server: str, query: bytes, pid: int | None) -> bytes:
 _TRIALS: dict[type, Callable[..., Awaitable[Result]]] = {
     Request: _request,
     Connection: _connection,
+    ProxyHealth: _proxy_health,
     Lookup: _lookup,
     PodPort: _pod_port,
     FromPod: _from_pod,

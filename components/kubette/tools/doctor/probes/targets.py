@@ -62,6 +62,14 @@ class Connection(_Target):
 
 
 @dataclass(frozen=True)
+class ProxyHealth(_Target):
+    """A request to kube-proxy's health port, which shows a proxy that hangs or cannot write its rules."""
+
+    address: str
+    need = Need.SERVICE
+
+
+@dataclass(frozen=True)
 class Lookup(_Target):
     """A query to the DNS server that this node gives its pods."""
 
@@ -89,7 +97,7 @@ class FromPod(_Target):
     need = Need.POD_TRAFFIC
 
 
-Target = Request | Connection | Lookup | PodPort | FromPod
+Target = Request | Connection | ProxyHealth | Lookup | PodPort | FromPod
 
 
 def plan(facts: Facts, machine: Machine) -> list[Target]:
@@ -170,7 +178,7 @@ def _may_connect(facts: Facts, service: k8s.Service) -> bool:
     return facts.is_asked or _is_api(service) or service is settings.dns_service(facts)
 
 
-def _connections(facts: Facts, machine: Machine) -> Iterator[Connection]:
+def _connections(facts: Facts, machine: Machine) -> Iterator[Connection | ProxyHealth]:
     excuse = _proxy_excuse(facts, machine)
     slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
     has_newest = False
@@ -189,6 +197,8 @@ def _connections(facts: Facts, machine: Machine) -> Iterator[Connection]:
             if 0 < len(endpoints) <= ENDPOINTS_MAX and not _is_guarded(facts, service):
                 has_newest = True
                 yield Connection(subject, address, port["port"], endpoints, excuse=excuse)
+    if machine.runs(PROXY):
+        yield ProxyHealth(PROXY, machine.address, excuse=excuse)
 
 
 def port_subject(service: k8s.Service, port: k8s.ServicePort) -> str:
