@@ -62,16 +62,6 @@ def in_cluster(facts: Facts, pod: k8s.Pod, line: str) -> Cause | None:
     return None
 
 
-def of_dns_policy(pod: k8s.Pod) -> Cause | None:
-    """Return why a pod asks its node's nameservers, and not the cluster's DNS."""
-    policy = pod["spec"].get("dnsPolicy")
-    if pod["spec"].get("hostNetwork") and policy in ("ClusterFirst", "Default"):
-        return Cause("with hostNetwork it asks its node's nameservers", "set its dnsPolicy to ClusterFirstWithHostNet")
-    if policy == "Default":
-        return Cause("with the dnsPolicy Default it asks its node's nameservers", "set its dnsPolicy to ClusterFirst")
-    return None
-
-
 def _unknown_host(facts: Facts, pod: k8s.Pod, host: str) -> Cause | None:
     short, is_qualified, _ = host.partition(".svc")
     name, _, namespace = short.partition(".")
@@ -79,7 +69,9 @@ def _unknown_host(facts: Facts, pod: k8s.Pod, host: str) -> Cause | None:
     if "." in namespace or not (is_qualified or facts.find(resources.NAMESPACES, namespace)):
         return None  # It is the name of a pod, or of something outside.
     if facts.find(resources.SERVICES, f"{namespace}/{name}"):
-        return of_dns_policy(pod)
+        needed = "ClusterFirstWithHostNet" if pod["spec"].get("hostNetwork") else "ClusterFirst"
+        asks_node = pod["spec"].get("dnsPolicy") in {"ClusterFirst", "Default"} - {needed}
+        return Cause("it asks its node's nameservers", f"set its dnsPolicy to {needed}") if asks_node else None
     services = facts.all(resources.SERVICES)
     if other := next((meta.namespace(each) for each in services if meta.name(each) == name), None):
         return Cause(f"the Service {name} is in the namespace {other}", f"use the name {name}.{other}")

@@ -2,10 +2,11 @@
 
 from collections.abc import Iterator
 
+from kubette.api import drains
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import commands, pod_states, reading
+from kubette.tools.doctor import commands, pod_states
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import Seen
@@ -23,12 +24,11 @@ def _guards(budget: k8s.PodDisruptionBudget, pod: k8s.Pod) -> bool:
 def _held_pod(facts: Facts, budget: k8s.PodDisruptionBudget) -> k8s.Pod | None:
     """Return a pod that an exhausted budget keeps on a cordoned node."""
     cordoned = {meta.name(node) for node in facts.all(resources.NODES) if get_in(node, "spec", "unschedulable")}
-    is_met = budget["status"].get("currentHealthy", 0) >= budget["status"].get("desiredHealthy", 0)
-    frees_unready = is_met or budget["spec"].get("unhealthyPodEvictionPolicy") == "AlwaysAllow"
+    rules = drains.Budget.of(budget)
     for pod in facts.all(resources.PODS):
         is_drained = (meta.controller_of(pod) or {}).get("kind") not in ("DaemonSet", "Node")
         if pod["spec"].get("nodeName") in cordoned and is_drained and _guards(budget, pod):
-            if meta.is_condition_true(pod, "Ready") or not frees_unready:
+            if rules.holds(meta.is_condition_true(pod, "Ready")):
                 return pod
     return None
 
@@ -52,32 +52,29 @@ def _shortfall(facts: Facts, budget: k8s.PodDisruptionBudget, held: k8s.Pod) -> 
 @OBJECTS.warning("budget-blocks-drain", "a PodDisruptionBudget allows no disruption", resources.PODDISRUPTIONBUDGETS)
 def budget_blocks(facts: Facts, budget: k8s.PodDisruptionBudget) -> Iterator[Seen]:
     """Find budgets that no drain can ever satisfy. One that is only tight at the moment matters only during a drain."""
-    status = budget.get("status")
-    if not status or status.get("disruptionsAllowed"):
+    rules = drains.Budget.of(budget)
+    if not budget.get("status") or rules.allowed:
         return
     where = str(ref("poddisruptionbudget", budget))
     spec = budget["spec"]
-    expected = status.get("expectedPods", 0)
-    healthy = status.get("currentHealthy", 0)
-    desired = status.get("desiredHealthy", 0)
-    told = reading.condition(budget, "DisruptionAllowed")
     held = _held_pod(facts, budget)
     stays = f"; {meta.name(held)} stays on its cordoned node {held['spec']['nodeName']}" if held else ""
     # A copy also has the original's own troubles, and they must not hide why the rehearsal hangs.
     is_error = bool(held and facts.copy)
-    if told.get("reason") == "SyncFailed":
-        why = f"its controller says: {told.get('message')}{stays}"
+    if rules.failure:
+        why = f"its controller says: {rules.failure}{stays}"
         remedy = ref("pdb", budget).describe()
-    elif 0 < expected <= desired:
+    elif 0 < rules.expected <= rules.needed:
         field = "minAvailable" if "minAvailable" in spec else "maxUnavailable"
-        why = f"{field} {spec.get(field)} of {expected} pods ({healthy} healthy) allows no disruption at all{stays}"
+        pods = f"{rules.expected} pods ({rules.healthy} healthy)"
+        why = f"{field} {spec.get(field)} of {pods} allows no disruption at all{stays}"
         remedy = f"add replicas, or loosen its {field}"
     elif held:
-        why = f"it needs {desired} ready pods and has {healthy}{stays}"
+        why = f"it needs {rules.needed} ready pods and has {rules.healthy}{stays}"
         remedy = "make its pods ready"
     else:
         return
-    if held and (healthy < expected or healthy < desired):
+    if held and rules.healthy < max(rules.expected, rules.needed):
         cause, look = _shortfall(facts, budget, held)
         why += f"; {cause}"
         if not meta.is_condition_true(held, "Ready"):

@@ -197,9 +197,7 @@ def trust(facts: Facts, machine: Machine) -> Iterator[Seen]:
         if _foreign(machine, path, authority):
             what = f"{component}: --{flag}={path}"
             why = f"this certificate was not signed by the CA of {judge} --{judge_flag}={authority}"
-            remedy = (
-                "find out which of these two flags, or of their files, was changed"
-            )
+            remedy = "find out which of these two flags, or of their files, was changed"
             yield Seen(machine.name, what, why, remedy, explains=parts.spoilt_by("kube-apiserver"))
 
 

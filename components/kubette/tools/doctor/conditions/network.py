@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import commands, log_causes, pod_states, reading, settings
+from kubette.tools.doctor import commands, pod_states, reading, settings
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts, Machine, names
 from kubette.tools.doctor.finding import POWERED, Role, Seen
@@ -65,16 +65,6 @@ def corefile_invalid(facts: Facts, machine: Machine) -> Iterator[Seen]:
     elif not told and reloads and "failed" in reloads[-1]:
         why = "CoreDNS still serves the Corefile from before the edit, and will not start again with this one"
         yield Seen(_COREFILE, reloads[-1].removeprefix("[ERROR] "), why, _EDIT_COREFILE, role=Role.FLAW)
-
-
-@OBJECTS.note("pod-without-cluster-dns", "a pod asks its node's nameservers")
-def _without_cluster_dns(facts: Facts) -> Iterator[Seen]:
-    """Mention one pod of each workload. Add-ons do without the cluster's DNS on purpose."""
-    pods = {pod_states.owner_uid(pod): pod for pod in facts.all(resources.PODS) if pod_states.is_active(pod)}
-    for pod in pods.values():
-        if not pod_states.is_addon(pod) and (cause := log_causes.of_dns_policy(pod)):
-            what = f"it cannot resolve the names of Services, because {cause.why}"
-            yield Seen(pod_states.where(pod), what, cause.why, f"if it needs them, {cause.advice}")
 
 
 @HOST.warning("node-port-taken", "a node port is in use on the host")

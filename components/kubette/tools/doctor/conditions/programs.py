@@ -227,18 +227,6 @@ def _job_failed(facts: Facts) -> Iterator[Seen]:
         yield Seen(str(name), f"{failure.get('reason')}: {failure.get('message')}", cause.why, cause.advice)
 
 
-@POD.note("pod-held-by-sidecar", "one container keeps a pod from completing", pod_states.containers)
-def _held_by_sidecar(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
-    ended = get_in(status, "state", "terminated") or {}
-    done_s = facts.now - reading.moment(ended.get("finishedAt")) if ended.get("reason") == "Completed" else 0
-    others = [each["name"] for each in pod["status"].get("containerStatuses", ()) if _running_s(facts, each)]
-    may_end = not _is_init(pod, status) and pod["spec"].get("restartPolicy") != "Always"
-    if done_s > _WAITING_S and others and may_end:
-        what = f"container {status['name']} has completed, but container {others[0]} still runs"
-        remedy = "if that is a sidecar, declare it in initContainers, with restartPolicy: Always"
-        yield Seen(pod_states.where(pod), what, remedy=remedy)
-
-
 @OBJECTS.note("pod-failed", "a pod has failed or was evicted")
 def _pod_failed(facts: Facts) -> Iterator[Seen]:
     """Mention the newest failed pod of each owner. It stays in the API long after its cause has gone."""

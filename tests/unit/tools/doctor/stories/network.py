@@ -12,7 +12,6 @@ from unit.tools.doctor.breaks import (
     file,
     listed,
     probed,
-    spec,
     status,
 )
 from unit.tools.doctor.healthy import obj
@@ -41,7 +40,6 @@ STORIES: list[tuple[str, Break, str]] = [
         ),
         "the kubelet's resolvConf",
     ),
-    ("pod-without-cluster-dns", spec("pods", "web-1", hostNetwork=True, dnsPolicy="ClusterFirst"), "WithHostNet"),
     ("corefile-invalid", container("coredns", "CONTAINER_EXITED", 2, BAD_COREFILE), "Corefile:7"),
     ("corefile-invalid", container("coredns", "CONTAINER_EXITED", 2, "[FATAL] plugin/loop: Loop"), "come back to it"),
     ("corefile-invalid", container("coredns", "CONTAINER_RUNNING", 0, RELOAD_FAILED), "before the edit"),

@@ -46,12 +46,7 @@ PROBED = both(
     quick_event("Unhealthy", "Liveness probe failed: refused", WEB),
 )
 KILLED = both(PROBED, quick_event("Killing", "Container main failed liveness probe, will be restarted", WEB))
-HALF_DONE = [
-    {"name": "main", "state": ended(0, reason="Completed", finishedAt=stamp(60))},
-    {"name": "proxy", "state": running(90)},
-]
 STORIES = [
-    ("pod-held-by-sidecar", status("pods", "web-1", containerStatuses=HALF_DONE), "proxy still runs"),
     (
         "pod-crash-loop",
         program(BACK_OFF, "exec /app/a.sh: no such file or directory"),
