@@ -8,7 +8,6 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.api.mirror_pod import MIRROR_ANNOTATION
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.stdx.mappings import get_in
 
@@ -64,17 +63,14 @@ class Budget:
     def of(cls, budget: k8s.PodDisruptionBudget) -> "Budget":
         status = budget.get("status") or {}
         condition = meta.condition(budget, "DisruptionAllowed") or {}
-        healthy = status.get("currentHealthy", 0)
-        needed = status.get("desiredHealthy", 0)
-        policy = get_in(budget, "spec", "unhealthyPodEvictionPolicy")
         return cls(
             key=meta.key(budget),
             selector=selectors.from_label_selector(get_in(budget, "spec", "selector")),
             allowed=status.get("disruptionsAllowed", 0),
-            healthy=healthy,
-            needed=needed,
+            healthy=status.get("currentHealthy", 0),
+            needed=status.get("desiredHealthy", 0),
             expected=status.get("expectedPods", 0),
-            frees_unready=policy == "AlwaysAllow" or healthy >= needed > 0,
+            frees_unready=frees_unready(budget),
             failure=condition.get("message", "") if condition.get("reason") == "SyncFailed" else "",
         )
 
@@ -83,8 +79,11 @@ class Budget:
         return self.allowed <= 0 and (is_ready or not self.frees_unready)
 
 
-def is_mirror(pod: k8s.Pod) -> bool:
-    return MIRROR_ANNOTATION in meta.annotations(pod)
+def frees_unready(budget: k8s.PodDisruptionBudget) -> bool:
+    """Return whether a pod that is not ready may go, because the policy says so or the budget is met without it."""
+    status = budget.get("status") or {}
+    is_met = status.get("currentHealthy", 0) >= status.get("desiredHealthy", 0) > 0
+    return is_met or get_in(budget, "spec", "unhealthyPodEvictionPolicy") == "AlwaysAllow"
 
 
 def daemon_set_of(pod: k8s.Pod) -> str:
@@ -122,6 +121,7 @@ def of_unscheduled(message: str, is_tied: bool) -> Cause:
     """Explain the scheduler's message. It names only one reason for each node, so it may not get to the volumes."""
     reasons = message.partition(". ")[0].removesuffix(".")  # What follows is about preemption.
     cause = _FULL if re.search("Insufficient|Too many pods", reasons) else _CHOOSY
+    # Older releases of upstream's scheduler use the second wording.
     if is_tied or re.search("PersistentVolume's node affinity|volume node affinity", reasons):
         cause = _TIED
     return dataclasses.replace(cause, text=f"{cause.text} ({reasons}).")

@@ -15,7 +15,7 @@ def spec_errors(obj: k8s.Pod) -> list[FieldError]:
     spec = pod["spec"]
     annotations = pod["metadata"]["annotations"]
     errors = pod_annotations.validate(annotations, spec) + spec.check(pod_validation.pod_spec, meta.name(obj))
-    if spec["resourceClaims"] and mirror_pod.MIRROR_ANNOTATION in meta.annotations(obj):
+    if spec["resourceClaims"] and mirror_pod.is_mirror(obj):
         errors += NOWHERE.forbidden("static pods do not support resource claims")
     if not spec.value.get("serviceAccountName"):
         errors += _tokens_without_account(spec["volumes"])

@@ -3,11 +3,11 @@
 from typing import Any
 
 from kubette.api.changes import Change
+from kubette.api.mirror_pod import is_mirror
 from kubette.api.signing_requests import subject_of
 from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery import field_errors, k8s, meta, status
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, forbidden
-from kubette.kube_apiserver.admission.pods import is_mirror
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes
 from kubette.kube_apiserver.lister import Lister, require
 from kubette.stdx.mappings import get_in

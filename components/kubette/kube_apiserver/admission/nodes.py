@@ -4,14 +4,13 @@ plugin/pkg/admission/noderestriction).
 
 from typing import Any
 
-from kubette.api.mirror_pod import MIRROR_ANNOTATION
+from kubette.api.mirror_pod import MIRROR_ANNOTATION, is_mirror
 from kubette.api.pod_references import api_resources, references
 from kubette.apimachinery import k8s, meta
 from kubette.component_base import version
 from kubette.kube_apiserver.admission import node_credentials
 from kubette.kube_apiserver.admission.changes import changed_fields
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Phase, Plugin, forbidden
-from kubette.kube_apiserver.admission.pods import is_mirror
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.auth.node import is_node, node_name
 from kubette.kube_apiserver.lister import Lister, require

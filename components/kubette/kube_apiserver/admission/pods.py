@@ -3,7 +3,7 @@
 import random
 from collections.abc import Iterator
 
-from kubette.api.mirror_pod import MIRROR_ANNOTATION
+from kubette.api.mirror_pod import is_mirror
 from kubette.api.pod_containers import without_ephemeral
 from kubette.api.pod_references import api_resources
 from kubette.apimachinery import k8s, meta, names
@@ -27,10 +27,6 @@ _ACCOUNT_ATTEMPTS = 10
 _ACCOUNT_INTERVAL_S = 0.15
 _ENFORCE_SECRETS = "kubernetes.io/enforce-mountable-secrets"
 _SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
-
-
-def is_mirror(pod: k8s.Pod) -> bool:
-    return MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {})
 
 
 class OnPodCreate(Plugin):

@@ -7,7 +7,7 @@ the node. Where a write is allowed for any object, the NodeRestriction admission
 from collections.abc import Iterator
 
 from kubette.api import default_roles, releases
-from kubette.api.mirror_pod import MIRROR_ANNOTATION
+from kubette.api.mirror_pod import is_mirror
 from kubette.api.pod_references import SOURCES_WITH_SECRET_REF, references
 from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
@@ -225,7 +225,7 @@ def _node_secrets(volume: Object) -> Iterator[tuple[str | None, str | None]]:
 
 def _refers_to(pod: k8s.Pod, resource: str, name: str) -> bool:
     # A kubelet writes its mirror pods itself, so they must not give it access to anything.
-    if MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {}):
+    if is_mirror(pod):
         return False
     if resource == "serviceaccounts":
         return name == pod["spec"].get("serviceAccountName")

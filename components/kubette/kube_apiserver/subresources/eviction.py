@@ -6,7 +6,7 @@ The budget is decremented by compare-and-swap before the pod is deleted, so that
 from dataclasses import replace
 from typing import cast
 
-from kubette.api import changes
+from kubette.api import changes, drains
 from kubette.apimachinery import field_errors, k8s, meta, selectors, status
 from kubette.apimachinery.gvk import GroupVersionKind
 from kubette.apimachinery.objects import Object
@@ -116,14 +116,8 @@ async def _spend(call: Call, budget: k8s.PodDisruptionBudget, pod: k8s.Pod, dry_
     async def change(pdb: Object) -> Object | Remove:
         current = pdb.setdefault("status", {})
         name = meta.name(pdb)
-        healthy = current.get("currentHealthy", 0)
-        desired = current.get("desiredHealthy", 0)
-        if not is_ready(pod):
-            # An unhealthy pod protects nothing: it may go when the policy says so, or while the budget is met without
-            # it.
-            policy = get_in(pdb, "spec", "unhealthyPodEvictionPolicy", default="IfHealthyBudget")
-            if policy == "AlwaysAllow" or (healthy >= desired and desired > 0):
-                return pdb
+        if not is_ready(pod) and drains.frees_unready(pdb):
+            return pdb
         if current.get("observedGeneration", 0) < meta.generation(pdb):
             unsynced = status.eviction_blocked(name, "is still being processed by the server.")
             unsynced.details["retryAfterSeconds"] = 10

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kubette.api import drains
+from kubette.api import drains, mirror_pod
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.status import ApiError, is_namespace_terminating, is_not_found
 from kubette.client import resources
@@ -15,7 +15,7 @@ _RETRY_S = 5.0
 
 def is_evicted(pod: k8s.Pod, daemon_sets: set[str]) -> bool:
     """Pure: return whether kubectl evicts a pod. `daemon_sets` has the keys of those that exist."""
-    return not drains.is_mirror(pod) and drains.daemon_set_of(pod) not in daemon_sets
+    return not mirror_pod.is_mirror(pod) and drains.daemon_set_of(pod) not in daemon_sets
 
 
 class Eviction:

@@ -11,7 +11,7 @@ from typing import Any, TypedDict
 
 import orjson
 
-from kubette.api import drains, pod_resources, pod_status_text
+from kubette.api import drains, mirror_pod, pod_resources, pod_status_text
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.machines.gateway.service_balancers import excluded_nodes
@@ -101,7 +101,7 @@ def _pod(pod: k8s.Pod, minor: int) -> things.Pod:
         is_pending=status.get("phase") == "Pending",
         is_deleted=meta.is_being_deleted(pod),
         has_ended=has_ended,
-        is_mirror=drains.is_mirror(pod),
+        is_mirror=mirror_pod.is_mirror(pod),
         daemon_set=drains.daemon_set_of(pod),
         due_at=_due_at(pod) if health == "waiting" else 0.0,
         crashed_at=max(map(_crashed_at, statuses), default=0.0),

@@ -67,9 +67,9 @@ class Pod(ApiObject):
     containers: Sequence[str]
     container: str  # the one to look at first
     running: Mapping[str, str] = field(metadata=_NOT_SENT)  # the short IDs of its running containers
-    is_ready: bool
+    is_ready: bool = field(metadata=_NOT_SENT)
     is_pending: bool = field(metadata=_NOT_SENT)
-    is_deleted: bool
+    is_deleted: bool = field(metadata=_NOT_SENT)
     has_ended: bool
     is_mirror: bool = field(metadata=_NOT_SENT)
     daemon_set: str = field(metadata=_NOT_SENT)
@@ -88,7 +88,7 @@ class Node(ApiObject):
     pool: str
     zone: str
     taints: Sequence[str]
-    is_balanced: bool
+    is_balanced: bool = field(metadata=_NOT_SENT)
     allocatable: Mapping[str, int]
     conditions: Sequence[Sequence[str]]
     version: str
@@ -150,7 +150,7 @@ class Lease(ApiObject):
 
     holder: str
     machine: str
-    is_election: bool
+    is_election: bool = field(metadata=_NOT_SENT)
 
 
 @record
@@ -198,7 +198,7 @@ class Process(Thing):
     program: str = ""
     owner: str = ""
     ended: str = ""
-    has_crashed: bool = False
+    has_crashed: bool = field(default=False, metadata=_NOT_SENT)
     crashes: int = 0
     crashed_at: float = 0.0
 
@@ -232,7 +232,7 @@ class Fault(Thing):
     peers: Sequence[str]
     component: str
     proof: str
-    has_lapsed: bool
+    has_lapsed: bool = field(metadata=_NOT_SENT)
 
 
 @record

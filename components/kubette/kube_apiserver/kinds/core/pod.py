@@ -194,7 +194,7 @@ class PodStrategy(Strategy[k8s.Pod]):
         errors += self.validate_spec(obj)
         if subresource == "resize":
             return errors + pod_resize.validate(obj, old, self.minor, self.features)
-        if _is_mirror(old):
+        if mirror_pod.is_mirror(old):
             return whole_pod.NOWHERE.forbidden("static pods do not support ephemeral containers")
         return errors + container_validation.ephemeral_containers(obj, old)
 
@@ -294,10 +294,6 @@ class PodStrategy(Strategy[k8s.Pod]):
 
 def _http_actions(pod: k8s.Pod) -> list[k8s.HTTPGetAction]:
     return [action for one in all_containers(pod.get("spec") or {}) for action in pod_defaults.http_actions(one)]
-
-
-def _is_mirror(pod: k8s.Pod) -> bool:
-    return mirror_pod.MIRROR_ANNOTATION in meta.annotations(pod)
 
 
 def _annotation_changes(pod: k8s.Pod, old: k8s.Pod, subresource: str) -> list[FieldError]:
