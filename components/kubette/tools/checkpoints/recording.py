@@ -97,13 +97,15 @@ async def _observe(
 ) -> baseline.Baseline:
     cluster_dir = live.cluster_dir
     space = KeySpace(reached.etcd_prefix)
-    async with mirror.following(reached.etcd, space) as etcd:
+    since = clocks.read(cluster_dir).wall_at(SYSTEM_CLOCK.host_wall() - SILENCE_S)
+    async with mirror.following(reached.etcd, space, since) as etcd:
         timer = live_cluster.IdleTimer(live, etcd)
         # A copy may never settle. It need not, because its rollback restarts the controllers.
         deadline = SYSTEM_CLOCK.monotonic() + (SETTLING_S_MAX if live.runs_pods else 0.0)
         while SYSTEM_CLOCK.monotonic() < deadline:
             await timer.tick()
-            if timer.is_quiet() and timer.silent_s() >= SILENCE_S:
+            was_silent_before = etcd.has_past and not etcd.changes
+            if timer.is_quiet() and (was_silent_before or timer.silent_s() >= SILENCE_S):
                 if not space.unsettled_pods(etcd.entries):
                     break
                 timer.reset()

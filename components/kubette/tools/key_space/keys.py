@@ -1,5 +1,6 @@
 """Pure: decides which writes take etcd's keys back to those of a checkpoint."""
 
+import contextlib
 import json
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -10,6 +11,7 @@ from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
 _COMPACTION_KEY = b"compact_rev_key"  # API servers take turns to compact etcd through this key.
+_HEARTBEAT_S = 10.0  # A kubelet renews its Lease this often.
 _MIRROR = "kubernetes.io/config.mirror"
 _MANAGED_ENDPOINTS = "endpoints.kubernetes.io/managed-by"
 _HOLDING = ("holderIdentity", "acquireTime", "renewTime", "leaseTransitions")
@@ -116,6 +118,11 @@ class KeySpace:
         """Delete the new events, and nothing else."""
         return Plan([Write(key) for key in present.keys() - wanted.keys() if self.is_under(key, b"events/")])
 
+    @property
+    def heartbeats(self) -> bytes:
+        """Return the prefix of the Leases that the nodes and the control plane renew."""
+        return self._prefix + b"leases/kube-"
+
     def unsettled_pods(self, present: Mapping[bytes, Entry]) -> list[str]:
         """Return the pods that a kubelet is starting or stopping."""
         pods = (decoded(entry.value) for key, entry in present.items() if self.is_under(key, b"pods/"))
@@ -162,6 +169,20 @@ def _without_status(obj: Object) -> Object:
 
 def _oldest_first(entries: Mapping[bytes, Entry], keys: Iterable[bytes]) -> list[bytes]:
     return sorted(keys, key=lambda key: entries[key].created)
+
+
+def revision_before(leases: Mapping[int, bytes], moment: float) -> int:
+    """Return the last revision that is known to precede `moment` shortly, or 0. `leases` are by their revisions.
+
+    etcd keeps no times, but a Lease says when it was written.
+    """
+    found = 0
+    for revision, value in leases.items():
+        with contextlib.suppress(ValueError):
+            renewed = timestamps.parse_time(get_in(decoded(value), "spec", "renewTime") or "")
+            if moment - _HEARTBEAT_S <= renewed <= moment:
+                found = max(found, revision)
+    return found
 
 
 def decoded(value: bytes) -> Object:

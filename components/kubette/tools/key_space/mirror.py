@@ -5,12 +5,12 @@ import contextlib
 import signal
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 
-from kubette.etcd_api import kv_pb2
-from kubette.etcd_api.errors import LEASE_NOT_FOUND
+from kubette.etcd_api import key_ranges, kv_pb2
+from kubette.etcd_api.errors import COMPACTED, LEASE_NOT_FOUND
 from kubette.etcd_client import Client, EtcdError
 from kubette.stdx import tasks
 from kubette.tools.check.etcd_server import Access
-from kubette.tools.key_space.keys import Entry, KeySpace, Plan, Write
+from kubette.tools.key_space.keys import Entry, KeySpace, Plan, Write, revision_before
 
 PAGE_KEYS = 1000
 WRITES_AT_ONCE = 100
@@ -29,6 +29,7 @@ class Mirror:
         self._on_event = on_event
         self.entries: dict[bytes, Entry] = {}
         self.changes = 0
+        self.has_past = False  # whether `changes` counts from the moment that `load_past` was given
         self._client = client
         self._space = space
         self.revision = 0
@@ -43,6 +44,22 @@ class Mirror:
             if not page.more:
                 return
             start = page.kvs[-1].key + b"\0"
+
+    async def load_past(self, moment: float) -> None:
+        """Load the keys as they were just before `moment` of the cluster's time, or else as they are."""
+        prefix = self._space.heartbeats
+        leases = await self._client.range(prefix, key_ranges.prefix_end(prefix))
+        self.revision = revision_before({pair.mod_revision: pair.value for pair in leases.kvs}, moment)
+        self.has_past = self.revision > 0
+        try:
+            await self.load()
+        except EtcdError as error:
+            if error.message != COMPACTED[1]:
+                raise
+            self.entries.clear()
+            self.revision = 0
+            self.has_past = False
+            await self.load()
 
     async def follow(self) -> None:
         async with self._client.watch(*_EVERYTHING, start_revision=self.revision + 1) as watcher:
@@ -114,9 +131,12 @@ def uninterrupted() -> Iterator[None]:
 
 
 @contextlib.asynccontextmanager
-async def following(access: Access, space: KeySpace) -> AsyncIterator[Mirror]:
+async def following(access: Access, space: KeySpace, since: float | None = None) -> AsyncIterator[Mirror]:
+    """Yield a current mirror. With `since`, it tries to count the changes from that moment on."""
     async with access.client() as client, tasks.Scope() as scope:
         mirror = Mirror(client, space)
-        await mirror.load()
+        await (mirror.load() if since is None else mirror.load_past(since))
         scope.start(mirror.follow(), "mirror of etcd")
+        if mirror.has_past:
+            await mirror.catch_up()
         yield mirror
