@@ -14,7 +14,7 @@ from kubette.apimachinery import protobuf
 from kubette.importer.reading.raw import Stored
 from kubette.machines import layout, spec
 from kubette.machines.disk.outside_view import Disk
-from kubette.stdx import go_yaml, varints
+from kubette.stdx import go_yaml, holes, varints
 from kubette.tools import host_view
 from kubette.tools.log_export.secret_values import SecretValues
 
@@ -58,8 +58,13 @@ def _etcd_files(disk: Disk) -> Iterator[str]:
 
 
 def _content(disk: Disk, path: str) -> bytes:
+    """Return a file without its unwritten end. etcd reserves 64 MB for each log."""
     try:
-        return disk.path(path).read_bytes() if disk.path(path).is_file() else b""
+        if not disk.path(path).is_file():
+            return b""
+        with disk.path(path).open("rb") as file:
+            written = list(holes.extents(file.fileno(), 0, os.fstat(file.fileno()).st_size))
+            return os.pread(file.fileno(), written[-1].stop, 0) if written else b""
     except OSError:
         return b""
 
