@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any, cast
 
-from kubette.apimachinery import k8s
+from kubette.apimachinery import k8s, schema, validation
 from kubette.machines.disk.outside_view import Disk
 from kubette.program_options.definitions.static_pods import MANIFESTS, StaticPod
 from kubette.tools.doctor.facts import CONTROL_PLANE, Manifest
@@ -16,15 +16,11 @@ COMPONENTS = (*CONTROL_PLANE, "kubelet", "kube-proxy")
 
 @cache
 def _pod_schema() -> Any:
-    from kubette.apimachinery import schema
-
     return schema.Schemas.load().for_gvk("", "v1", "Pod")
 
 
 def read(path: str, text: str) -> Manifest:
     """Read a static pod's manifest, and note its unknown fields."""
-    from kubette.apimachinery import validation
-
     pod = StaticPod([path], text)
     found = Manifest(path, cast(k8s.Pod, pod.document) or None, pod.error)
     if found.error:

@@ -1,5 +1,6 @@
 """The doctor's requests, sent to a whole API server."""
 
+import asyncio
 from dataclasses import replace
 
 import pytest
@@ -107,3 +108,20 @@ async def test_writes_fail_if_the_server_refuses_the_doctors_credentials(cluster
     facts = replace(healthy.facts(), objects=listing.objects())
     probes = await from_host.run(listing, facts, from_host.WRITE_TIMEOUT_S)
     assert {probe.outcome for probe in probes if probe.need is Need.WRITE} == {Outcome.FAILED}
+
+
+async def test_lists_that_hang_keep_no_other_list_from_being_tried(monkeypatch):
+    monkeypatch.setattr(lists, "_TURN_S_MAX", 0.01)
+    patience = lists.Patience(timeout_s=60)
+
+    async def hang():
+        async with patience.limit():
+            await asyncio.Event().wait()
+
+    hanging = [asyncio.create_task(hang()) for _ in range(20)]
+    await asyncio.sleep(0)
+    async with asyncio.timeout(10), patience.limit():
+        assert not any(task.done() for task in hanging)
+    for task in hanging:
+        task.cancel()
+    await asyncio.wait(hanging)

@@ -19,6 +19,8 @@ from kubette.tools.doctor.facts import Need, Outcome, Probe
 from kubette.tools.doctor.failures import NO_RESPONSE
 
 TIMEOUT_S = 5.0
+_CONNECTIONS = 4  # A TLS handshake costs more than a list, so the lists take turns.
+_TURN_S_MAX = 0.5  # No list waits longer for its turn, because those before it may hang.
 _ADMISSION = "admissionregistration.k8s.io"
 # These are listed even if discovery fails.
 LISTED: tuple[Resource, ...] = (
@@ -63,7 +65,7 @@ _BUILT_IN_GROUPS = {"metrics.k8s.io", *(kind.group for kind in kinds.KINDS)}
 _SKIPPED = "componentstatuses"
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, repr=False)  # `asyncio.run` of Python 3.11 would format every object twice.
 class Listing:
     """What the API server has listed. Without a response `config` is None. `error` is the first refusal."""
 
@@ -94,15 +96,19 @@ class Patience:
     def __init__(self, timeout_s: float = TIMEOUT_S) -> None:
         self._timeout_s = timeout_s
         self._waiting: set[asyncio.Timeout] = set()
+        self._turns = asyncio.Semaphore(_CONNECTIONS)
 
     @contextlib.asynccontextmanager
     async def limit(self) -> AsyncIterator[None]:
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(self._turns.acquire(), _TURN_S_MAX)
         async with asyncio.timeout(self._timeout_s) as own:
             self._waiting.add(own)
             try:
                 yield
             finally:
                 self._waiting.remove(own)
+                self._turns.release()  # A request that has not had a turn leaves one more connection behind.
         for other in self._waiting:
             if not other.expired():
                 other.reschedule(asyncio.get_running_loop().time() + self._timeout_s)
