@@ -1,9 +1,11 @@
 """Dispatches the commands. The exit code is 0, 1 for a failure or 130 after Ctrl-C; `ssh` returns its command's."""
 
+import contextlib
+import gc
 import importlib
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NoReturn
 
 from kubette.cli import encoding
@@ -81,6 +83,7 @@ _GROUPS = {
 COMMANDS = {name: text for group in _GROUPS.values() for name, text in group.items()}
 _BOOTING = ("up", "fork", "rollback")
 _CREATING = ("up", "temporary")
+_CALLING_THE_API = ("addon", "at", "audit", "checkpoint", "doctor", "export", "report", "trace", "ui", "why")
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -116,9 +119,13 @@ def main(argv: Sequence[str] | None = None) -> int:
         print_err(f"error: {what}", "See 'kubette --help' for usage.")
         return 1
     try:
-        code = _run(name, words[1:])
-        if argv is None and name in _BOOTING:
+        if argv is not None:
+            return _run(name, words[1:])
+        with _quick_imports(name, words[1:]):
+            code = _run(name, words[1:])
+        if name in _BOOTING:
             _exit_at_once(code)
+        gc.freeze()  # The interpreter's teardown would search all that was imported for garbage.
         return code
     except BrokenPipeError:
         # The reader may have gone, as in `kubette logs node01 | head`. The interpreter must not complain when it
@@ -139,6 +146,21 @@ def _become(command: list[str]) -> int:
     except (OSError, ValueError) as error:
         print_err(f"error: cannot execute {command[0]}: {error}")
     return 1
+
+
+@contextlib.contextmanager
+def _quick_imports(name: str, words: Sequence[str]) -> Iterator[None]:
+    """Make a command's imports cheaper. A boot does that itself, because its forks must not keep the cache."""
+    if name in (*_BOOTING, *_CREATING):
+        yield
+        return
+    from kubette.machines.host import quick_imports
+
+    # A command that only looks should leave no new directory behind.
+    with quick_imports.cached_dataclasses(f"command-{name}", may_create=False):
+        if name in _CALLING_THE_API and "--help" not in words:
+            quick_imports.import_http()
+        yield
 
 
 def _exit_at_once(code: int) -> NoReturn:

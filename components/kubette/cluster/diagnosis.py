@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.cluster.access import journal
-from kubette.cluster.access.machine_commands import tail
+from kubette.cluster.access.log_tail import tail
 from kubette.cluster.errors import PhaseError
 from kubette.cluster.provision import hard_way_files
 from kubette.machines import client, errors, layout, spec

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from kubette.cluster.access.machine_commands import tail
+from kubette.cluster.access.log_tail import tail
 from kubette.cluster.errors import ClusterError, ProgramError
 from kubette.library import followed_process, socket_calls
 from kubette.library.process_tree import ProcessTree

@@ -12,7 +12,7 @@ from pathlib import Path
 from kubette.cluster import diagnosis
 from kubette.cluster import fault_journal as faults
 from kubette.cluster.access import journal
-from kubette.cluster.access.machine_commands import tail
+from kubette.cluster.access.log_tail import tail
 from kubette.library.cluster import Cluster
 from kubette.stdx import shell_quoting
 from kubette.stdx.printable import Printable, multiline, printable

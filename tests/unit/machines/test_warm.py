@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from harness.session import judges
+from kubette.machines.host import quick_imports
 from kubette.machines.isolation import namespaces
-from kubette.machines.supervision import warm
 from kubette.stdx import dataclass_cache
 
 UNCACHED = -1
@@ -119,7 +119,7 @@ def cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def compilations() -> int:
     """Define a dataclass as a boot does, and return how many texts were missing in the cache, or UNCACHED."""
-    with pytest.MonkeyPatch.context() as patch, warm._cached_dataclasses("all"):
+    with pytest.MonkeyPatch.context() as patch, quick_imports.cached_dataclasses("all", may_create=True):
         texts = []
 
         def counted(text: str, *arguments: str, **options: bool) -> object:
@@ -135,6 +135,20 @@ def test_dataclasses_are_cached_in_a_private_directory_of_the_user(cache: Path) 
     assert compilations() > 0
     assert compilations() == 0
     assert stat.S_IMODE(cache.stat().st_mode) == 0o700
+
+
+@pytest.mark.slow
+def test_a_command_uses_the_cache_of_an_earlier_boot_and_creates_none(cache: Path, tmp_path: Path) -> None:
+    def listed() -> str:
+        environment = {**os.environ, "KUBETTE_HOME": str(tmp_path / "home")}
+        command = [sys.executable, "-m", "kubette.cli", "list"]
+        return subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout
+
+    without = listed()
+    assert not cache.parent.exists()
+    compilations()
+    assert listed() == without
+    assert list(cache.glob("command-list.*"))
 
 
 def test_code_that_another_user_could_have_written_is_not_executed(

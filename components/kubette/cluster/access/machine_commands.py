@@ -9,11 +9,10 @@ from pathlib import Path
 from kubette.cluster import causes
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
+from kubette.cluster.access.log_tail import tail
 from kubette.cluster.errors import PhaseError
 from kubette.machines.isolation import enter
 from kubette.machines.supervision import machine
-
-TAIL_LINES = 20
 
 
 @dataclass(slots=True)
@@ -73,13 +72,3 @@ class Batch:
     def wait_all(self) -> None:
         while self.wait_any() is not None:
             pass
-
-
-def tail(path: Path, lines: int = TAIL_LINES) -> list[str]:
-    """Return the last lines of a log, as far as it exists."""
-    try:
-        with path.open("rb") as file:
-            file.seek(max(0, path.stat().st_size - (64 << 10)))
-            return file.read().decode(errors="replace").splitlines()[-lines:]
-    except OSError:
-        return []

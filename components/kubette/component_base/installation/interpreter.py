@@ -5,7 +5,6 @@ virtual environment may be anywhere, even in a home directory. Only these direct
 their own paths.
 """
 
-import importlib.metadata
 import os
 import sys
 import sysconfig
@@ -79,6 +78,8 @@ def is_shown(path: Path) -> bool:
 
 def installed_program(distribution: str, name: str) -> Path:
     """Return the path of an installed program, which is beside Python or in the user's own directory."""
+    import importlib.metadata  # Most commands never need this slow import.
+
     try:
         files = importlib.metadata.files(distribution) or []
     except importlib.metadata.PackageNotFoundError:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.cluster import host_checks
-from kubette.cluster.access.machine_commands import tail
+from kubette.cluster.access.log_tail import tail
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError, CommandError, NotReadyError, PhaseError
 from kubette.kernel import descriptors

@@ -5,7 +5,6 @@ them and all of our programs before it forks the supervisor, which forks the mac
 children from copying more of those pages than they must.
 """
 
-import contextlib
 import functools
 import gc
 import importlib
@@ -13,16 +12,15 @@ import importlib.util
 import os
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.component_base import logs
 from kubette.component_base.installation import programs
 from kubette.kernel import shared_heap
-from kubette.machines.errors import OwnershipError
-from kubette.machines.host import user_cache
+from kubette.machines.host import quick_imports
 from kubette.machines.supervision import fresh_randomness
-from kubette.stdx import dataclass_cache, package
+from kubette.stdx import package
 
 log = logs.logger(__name__)
 
@@ -93,12 +91,6 @@ def compile_sources() -> None:
         log.warning("Compiling failed", output=done.stdout or done.stderr)
 
 
-def import_http() -> None:
-    """Import aiohttp in the quick way. This must come before the first import of an API client."""
-    with _without_ca_bundle():
-        _import("aiohttp")
-
-
 def load_early(module: str) -> None:
     """Import the module that a boot begins with, in the quick way of `load`. The rest follows after its checks."""
     if module not in sys.modules:
@@ -109,9 +101,9 @@ def load_alone(name: str, modules: Sequence[str], *, has_http: bool) -> None:
     """Import only these modules in the quick way. `name` is that of their cache of dataclasses."""
     gc.disable()
     try:
-        with _cached_dataclasses(name):
+        with quick_imports.cached_dataclasses(name, may_create=True):
             if has_http:
-                import_http()
+                quick_imports.import_http()
             for module in modules:
                 importlib.import_module(module)
     finally:
@@ -125,9 +117,9 @@ def load() -> None:
     compile_sources()
     # Collecting would leave holes between the objects, which every child fills with its own, and so copies the page.
     gc.disable()
-    import_http()
+    quick_imports.import_http()
     entry_modules = sorted({target.partition(":")[0] for target in programs.PROGRAMS.values()})
-    with _cached_dataclasses("all"):
+    with quick_imports.cached_dataclasses("all", may_create=True):
         for module in (*LIBRARIES, *AT_WORK, *entry_modules):
             _import(module)
     fresh_randomness.after_every_fork()
@@ -140,36 +132,3 @@ def _import(module: str) -> None:
         importlib.import_module(module)
     except Exception as error:
         log.warning("Warm import failed", module=module, err=error)
-
-
-@contextlib.contextmanager
-def _cached_dataclasses(block: str) -> Iterator[None]:
-    """Use the user's cache of dataclasses, unless it is missing or somebody else could have written its code.
-
-    A cache drops what its block does not use, so each block has its own file. All installations share the files.
-    """
-    with contextlib.ExitStack() as stack:
-        with contextlib.suppress(OSError, OwnershipError):
-            if directory := user_cache.directory("dataclasses"):
-                user_cache.make(directory)
-                fd = stack.enter_context(user_cache.opened(directory))
-                file = Path(f"/proc/self/fd/{fd}/{block}.{sys.implementation.cache_tag}")
-                stack.enter_context(dataclass_cache.in_use(file))
-        yield
-
-
-@contextlib.contextmanager
-def _without_ca_bundle() -> Iterator[None]:
-    """Skip the host's CA bundle, which aiohttp parses twice at import, for two default TLS contexts.
-
-    That takes longer than the rest of its import. Our programs always pass a context of their own.
-    """
-    previous = os.environ.get("SSL_CERT_FILE")
-    os.environ["SSL_CERT_FILE"] = os.devnull
-    try:
-        yield
-    finally:
-        if previous is None:
-            del os.environ["SSL_CERT_FILE"]
-        else:
-            os.environ["SSL_CERT_FILE"] = previous
