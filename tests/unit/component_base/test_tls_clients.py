@@ -2,10 +2,12 @@
 
 import asyncio
 import contextlib
+import gc
 import os
 import socket
 import ssl
 import subprocess
+import weakref
 from pathlib import Path
 
 import pytest
@@ -35,6 +37,23 @@ def shake(
     ends[1].write(b"x")
     assert ends[0].read() == b"x"
     return ends
+
+
+def test_a_closed_connection_is_freed_without_the_garbage_collector(tmp_path: Path) -> None:
+    """A quiet server may not collect for an hour, and the collector does not know of OpenSSL's memory."""
+    authority = pki.Authority(tmp_path, "ca")
+    pair = authority.issue("server", names=["server"])
+    asking, serving = shake(tls.client_context(authority.cert), tls.server_context(pair.cert, pair.key))
+    with contextlib.suppress(ssl.SSLWantReadError):
+        asking.unwrap()
+    gc.disable()
+    try:
+        assert serving.read() == b""
+        reference = weakref.ref(serving)
+        del serving
+        assert reference() is None
+    finally:
+        gc.enable()
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])

@@ -386,10 +386,12 @@ class Connection:
         self._has_plain_rest = False
         if code != _library.SSL_ERROR_WANT_READ:
             self._is_open = False
-            error = _error_of(code)
-            with contextlib.suppress(OSError):
-                self._flush()  # An alert tells the other end why.
-            raise error
+            try:
+                # In a variable, the error would form a cycle with this frame, which keeps OpenSSL's memory alive.
+                raise _error_of(code)
+            finally:
+                with contextlib.suppress(OSError):
+                    self._flush()  # An alert tells the other end why.
         self._unread_bytes = 0
         self._flush()
         data = self._wire.receive()
