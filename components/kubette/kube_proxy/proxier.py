@@ -7,7 +7,7 @@ from typing import Protocol
 from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.client import resources
-from kubette.client.informer import Informer
+from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
 from kubette.component_base import logs, version
 from kubette.component_base.monitoring.metrics import Registry
@@ -78,7 +78,8 @@ class Proxier:
             informer.on_change(lambda _: self._dirty.set())
         self._metrics = SyncMetrics(registry, clock, list(self._backends))
         self._services.on_change(self._metrics.service_changed)
-        self._slices.on_change(self._metrics.endpoints_changed)
+        changed = self._metrics.endpoints_changed
+        self._slices.add_handler(Handler(lambda new: changed(None, new), changed, lambda old: changed(old, None)))
         self._health_checks = HealthChecks(lambda: self.healthy(_HEALTH_TIMEOUT_S))
         self.last_queued = 0.0
         self.last_updated = 0.0

@@ -8,7 +8,6 @@ from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.stdx import ip_family
 from kubette.stdx.clock import Clock
 from kubette.stdx.ip_family import IPV4, Family
-from kubette.stdx.mappings import get_in
 
 _TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
 _SYNC_BUCKETS = tuple(0.001 * 2**n for n in range(15))
@@ -55,18 +54,16 @@ class SyncMetrics:
             for what in ("service", "endpoint")
         }
         self._triggered: list[float] = []
-        self._seen: dict[str, str] = {}  # The last trigger time of each slice. Not every update of a slice is a change.
 
     def service_changed(self, _: k8s.Service) -> None:
         self._count("service")
 
-    def endpoints_changed(self, each: k8s.EndpointSlice) -> None:
+    def endpoints_changed(self, old: k8s.EndpointSlice | None, new: k8s.EndpointSlice | None) -> None:
+        """Record that a slice was added, updated or deleted. Only a new trigger time has a programming latency."""
         self._count("endpoint")
-        moment = get_in(each["metadata"], "annotations", _TRIGGER_TIME, default="")
-        key = meta.key(each)
-        if moment and self._seen.get(key) != moment:
+        moment = _trigger_time(new)
+        if moment and moment != _trigger_time(old):
             self._triggered.append(timestamps.parse_time(moment))
-        self._seen[key] = moment
 
     def _count(self, what: str) -> None:
         total, pending = self._changes[what]
@@ -101,3 +98,7 @@ class SyncMetrics:
         )
         self._nowhere.set(internal, family, "internal")
         self._nowhere.set(external, family, "external")
+
+
+def _trigger_time(each: k8s.EndpointSlice | None) -> str:
+    return meta.annotations(each).get(_TRIGGER_TIME, "") if each else ""
