@@ -4,9 +4,14 @@ from pathlib import Path
 
 import pytest
 
+from harness.kube_api import controllers_in_process
+from harness.processes.eventually import eventually_async
 from kubette.api import caveats
+from kubette.client import resources
 from kubette.cluster.errors import ClusterError
-from kubette.machines import caveat_log
+from kubette.machines import caveat_log, layout
+from kubette.machines.gateway import api_session
+from kubette.stdx.tasks import Scope
 from kubette.testing import caveat_summary, strictness
 
 
@@ -40,6 +45,26 @@ def test_a_full_file_makes_room_and_a_reader_misses_nothing(tmp_path, monkeypatc
     assert [listed(names) for names in ("a", "abcb", "bcdef", "", "g")] == ["a", "bc", "def", "", "g"]
     assert [one.uid for one in caveat_log.Reader(path).take()] == ["e", "f", "g"]
     assert len(list(tmp_path.iterdir())) == 2
+
+
+async def test_the_gateway_saves_listed_and_watched_caveats_without_keeping_their_events(tmp_path):
+    cluster_dir = layout.Layout(tmp_path / "cluster")
+    cluster_dir.caveat_log.parent.mkdir(parents=True)
+    reader = caveat_log.Reader(cluster_dir.caveat_log)
+
+    async def create(name):
+        about = {"kind": "Pod", "namespace": "default", "name": name}
+        event = {"metadata": {"name": name, "labels": {caveats.LABEL: "true"}}, "involvedObject": about}
+        await cluster.client.create(resources.EVENTS, "default", event)
+
+    async with controllers_in_process.running(tmp_path) as cluster, Scope() as scope:
+        await create("listed")
+        follower = api_session.caveat_follower(cluster.client, cluster_dir)
+        scope.start(follower.run())
+        assert [one.object for one in await eventually_async(reader.take)] == ["pod default/listed"]
+        await create("watched")
+        assert [one.object for one in await eventually_async(reader.take)] == ["pod default/watched"]
+        assert not hasattr(follower, "store")
 
 
 def test_the_summary_of_a_run_keeps_a_caveat_on_its_line():

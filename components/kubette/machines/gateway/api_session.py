@@ -3,9 +3,10 @@
 from collections.abc import Callable
 
 from kubette.api import caveats, hollow_nodes
-from kubette.apimachinery import k8s
+from kubette.apimachinery import k8s, watch
 from kubette.client import resources
 from kubette.client.informer import Informer
+from kubette.client.reflector import Reflector
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.node import load_balancer_network
@@ -20,11 +21,25 @@ from kubette.stdx import tasks
 log = logs.logger(__name__)
 
 
-def caveat_follower(client: Client, cluster_dir: layout.Layout) -> Informer[k8s.Event]:
-    """Return an informer that writes the cluster's caveats into their file on the host."""
-    informer = Informer(client, resources.EVENTS, label_selector=caveats.LABEL)
-    informer.on_change(caveat_log.Writer(cluster_dir.caveat_log).add)
-    return informer
+class _CaveatSink:
+    """Passes each event on to the file. An informer would also keep it for its hour, and most pods have one."""
+
+    def __init__(self, writer: caveat_log.Writer) -> None:
+        self._writer = writer
+
+    def replace(self, objects: list[k8s.Event]) -> None:
+        for event in objects:
+            self._writer.add(event)
+
+    def apply(self, kind: str, obj: k8s.Event) -> None:
+        if kind != watch.DELETED:
+            self._writer.add(obj)
+
+
+def caveat_follower(client: Client, cluster_dir: layout.Layout) -> Reflector[k8s.Event]:
+    """Return a reflector that writes the cluster's caveats into their file on the host."""
+    sink = _CaveatSink(caveat_log.Writer(cluster_dir.caveat_log))
+    return Reflector(client, resources.EVENTS, sink, label_selector=caveats.LABEL)
 
 
 class ApiSession:
