@@ -1,5 +1,6 @@
 """The watch cache against a naive twin: whatever happens, list at a revision + the events after it = the list later."""
 
+import tracemalloc
 from typing import Any
 
 import orjson
@@ -108,6 +109,55 @@ def test_fresh_events_are_kept_beyond_the_capacity() -> None:
         cacher.apply(event("a/x", revision, str(revision)))
     assert cacher.position_after(0) == 0
     assert cacher.statistics()["capacity"] <= CAPACITY_MAX
+
+
+def test_the_log_of_a_burst_is_dropped_once_it_is_old() -> None:
+    cacher, clock = make(capacity=10)
+    for revision in range(1, 1001):
+        cacher.apply(event("a/x", revision, "burst"))
+    clock.now += FRESH_S - 1
+    for revision in range(1001, 1004):
+        cacher.apply(event("a/x", revision, "later"))
+    assert cacher.position_after(0) == 0
+    clock.now += 2
+    cacher.apply(event("a/x", 1004, "last"))
+    assert cacher.statistics()["log"] <= 20
+    assert len(cacher.since(cacher.position_after(1000), cacher.incarnation)) == 4
+
+
+@pytest.mark.parametrize("value", ["changed", None])
+def test_the_log_keeps_no_parsed_object_of_an_earlier_revision(value: str | None) -> None:
+    cacher, _ = make()
+    cacher.apply(event("a/x", 1, "first"))
+    first = cacher.items["a/x"]
+    parsed = first.shared()
+    cacher.apply(event("a/x", 2, value))
+    assert first.shared() == parsed
+    assert first.shared() is not parsed
+
+
+def test_an_encoding_that_is_kept_takes_little_more_memory_than_its_length() -> None:
+    found = record.Record("a/x", 1, orjson.dumps({f"key-{number}": "value" for number in range(100)}))
+    tracemalloc.start()
+    try:
+        size = len(found.view("v2", lambda stored: orjson.dumps(stored.object())))
+        taken = sum(trace.size for trace in tracemalloc.take_snapshot().traces if trace.size >= size)
+    finally:
+        tracemalloc.stop()
+    assert size <= taken < 2 * size
+    assert found.view("v1", lambda stored: stored.data) is found.data
+
+
+@pytest.mark.parametrize(("resource", "expected"), [("events", b"new"), ("configmaps", b"kept")])
+def test_only_an_event_loses_its_encodings_when_it_leaves_the_log(resource: str, expected: bytes) -> None:
+    cacher, clock = make(capacity=4)
+    cacher.kind = KindTable(37).by_resource("", "v1", resource)
+    cacher.apply(event("a/first", 1, "v"))
+    cacher.items["a/first"].view("v1", lambda _: b"kept")
+    for revision in range(2, 10):
+        clock.now += FRESH_S + 1
+        cacher.apply(event("a/x", revision, "v"))
+    assert cacher.items["a/first"].view("v1", lambda _: b"new") == expected
 
 
 def test_a_reset_takes_every_watcher_its_place() -> None:

@@ -168,6 +168,8 @@ class Cacher:
             return
         key = kv.key[len(self.prefix.encode()) :].decode()
         previous = self.items.get(key)
+        if previous is not None:
+            previous.forget_shared()  # The log needs only its bytes, and the parsed object is several times as large.
         now = self._clock.monotonic()
         if event.type == kv_pb2.Event.DELETE:
             if previous is None:
@@ -186,8 +188,9 @@ class Cacher:
             change = Event(watch.MODIFIED if previous is not None else watch.ADDED, revision, current, previous, now)
         self.changed = revision
         self._log.append(change)
+        self._fit_capacity(now)
         if len(self._log) > self._capacity:
-            self._trim(now)
+            self._trim()
 
     def share(self, written: Record) -> Record:
         """Return the one record of a write for its response and for the cache, so that each format is encoded once.
@@ -203,17 +206,27 @@ class Cacher:
             self._written[written.revision] = written
         return written
 
-    def _trim(self, now: float) -> None:
-        if now - self._log[0].at < FRESH_S and self._capacity < CAPACITY_MAX:
-            self._capacity = min(self._capacity * 2, CAPACITY_MAX)
+    def _fit_capacity(self, now: float) -> None:
+        """Double the capacity if fresh events overflow it. Halve it while they fill less than a quarter of it."""
+        if len(self._log) > self._capacity and now - self._log[0].at < FRESH_S:
+            self._capacity = max(self._capacity, min(self._capacity * 2, CAPACITY_MAX))
             return
-        # Drop a quarter at once, because removing from the front of a list takes linear time.
-        cut = max(1, len(self._log) // 4)
+        while self._capacity > self._capacity_min:
+            quarter = self._capacity // 4
+            if len(self._log) <= quarter or now - self._log[-quarter - 1].at < FRESH_S:
+                return
+            self._capacity = max(self._capacity_min, self._capacity // 2)
+
+    def _trim(self) -> None:
+        # Drop at least a quarter at once, because removing from the front of a list takes linear time.
+        cut = max(len(self._log) - self._capacity, len(self._log) // 4)
         self.floor = self._log[cut - 1].revision
+        if self.kind.kind == "Event":
+            # Events pile up for an hour, and few are ever read again. Upstream does not cache them at all.
+            for change in self._log[:cut]:
+                change.current.forget_views()
         del self._log[:cut]
         self._base += cut
-        if self._capacity > self._capacity_min and len(self._log) < self._capacity // 4:
-            self._capacity = max(self._capacity_min, self._capacity // 2)
 
     def wake(self) -> None:
         """Wake the watchers."""

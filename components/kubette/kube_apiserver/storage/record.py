@@ -140,8 +140,18 @@ class Record:
             self._views = {}
         found = self._views.get(key)
         if found is None:
-            found = self._views[key] = render(self)
+            found = render(self)
+            if found is not self.data:
+                # orjson leaves its result in a buffer of 4 KB or more, up to ten times the size. A copy fits exactly.
+                found = bytes(memoryview(found))
+            self._views[key] = found
         return found
+
+    def forget_shared(self) -> None:
+        self._shared = None
+
+    def forget_views(self) -> None:
+        self._views = None
 
     def at_revision(self, revision: int) -> "Record":
         """Return the same record with a later resourceVersion, as a DELETED event shows it."""
