@@ -177,6 +177,21 @@ def test_bench_explore_prints_the_rate_of_trials() -> None:
     assert re.search(r"^\| trials[^|]*\| [\d.]+/min", done.stdout, re.MULTILINE), done.stdout + done.stderr
 
 
+@pytest.mark.long
+@pytest.mark.root
+def test_bench_churn_prints_the_growth_of_each_process() -> None:
+    command = [sys.executable, ROOT / "scripts" / "bench", "churn", "--quick", "--expire"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=500)
+    processes = (
+        *(f"controlplane {name}" for name in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")),
+        *(f"node01 {name}" for name in ("init", "containerd", "kubelet", "kube-proxy")),
+        *(r"\w+ coredns", "host gateway", "host supervisor"),
+    )
+    for title in (*processes, "the cluster's directory in MB"):
+        row = rf"^\| {title} +(\| [\d.]+ +){{10}}\| [+-][\d.]+ kB"
+        assert re.search(row, done.stdout, re.MULTILINE), done.stdout + done.stderr
+
+
 def test_a_late_look_leaves_no_gap_in_the_timeline_of_a_start() -> None:
     track = start_timeline.Track("kubelet")
     track.note(0, cpu_s=0.05, queued_s=0.05)
