@@ -8,10 +8,12 @@ from harness.samples.originals import (
     GATE,
     HEALTHY,
     PROBE,
+    TAKEN_AT,
     UNPULLED,
     UNREADY,
     Original,
     ago,
+    claimed,
     container,
     pod_spec,
     running,
@@ -20,10 +22,12 @@ from harness.samples.originals import (
 )
 from kubette.api.copies import signatures
 from kubette.apimachinery import meta
-from kubette.importer import guesses
+from kubette.importer import conduct, guesses
 
 WEB = "default/ReplicaSet/web-5d8f"
 CRASH = {"runsFor": 1.0, "exitCode": 3, "exitReason": "Error"}
+GENERATION = "deprecated.daemonset.template.generation"
+UNTRIED = "No pod of this template has started in the original, so new pods are assumed to work."
 
 
 @pytest.fixture
@@ -33,9 +37,9 @@ def original() -> Original:
     return made
 
 
-def troubles(conduct: dict) -> dict:
+def troubles(seen: dict) -> dict:
     """Return the trouble of each container, without its signature."""
-    found = conduct.get("troubles", {})
+    found = seen.get("troubles", {})
     return {name: {key: one[key] for key in one.keys() - {"signature"}} for name, one in found.items()}
 
 
@@ -241,3 +245,255 @@ def test_only_nodes_with_problems_are_recorded(original):
         "sick": {"state": "NotReady", "message": "PLEG is not healthy"},
         "full": {"pressure": ["Disk"]},
     }
+
+
+def test_a_finished_pod_needs_no_node_claim_or_scheduler(original):
+    pod = original.pod("report", "gone", spec=pod_spec(schedulerName="batch", volumes=claimed("data")))
+    survey = original.survey()
+    assert (survey.node_names, survey.claims, survey.schedulers) == ({"gone"}, {"default/data"}, {"batch"})
+    pod["status"]["phase"] = "Succeeded"
+    survey = original.survey()
+    assert (survey.node_names, survey.claims, survey.schedulers) == (set(), set(), set())
+
+
+def test_an_input_is_as_old_as_its_last_sign_of_life():
+    original = Original()
+    original.pod("web", "a1", age_s=30)["status"]["conditions"].append({"type": "Timeless"})
+    assert original.survey().taken_at == TAKEN_AT - 30
+    original.add("v1", "Event", "pulled", lastTimestamp=ago(20))
+    assert original.survey().taken_at == TAKEN_AT - 20
+    original.add("coordination.k8s.io/v1", "Lease", "a1", spec={"renewTime": ago(10)})
+    assert original.survey().taken_at == TAKEN_AT - 10
+
+
+def ended(code: int) -> dict:
+    return {"ready": False, "state": terminated(code)}
+
+
+@pytest.mark.parametrize(
+    ("policy", "state", "expected"),
+    [
+        ("Always", ended(0), {"main": CRASH | {"exitCode": 0}}),
+        ("OnFailure", ended(0), {}),
+        ("OnFailure", ended(3), {"main": CRASH}),
+        ("Never", ended(3), {}),
+        ("Always", running(since_s=20, restartCount=2, lastState=terminated(3)), {"main": CRASH}),
+        ("Always", running(since_s=20, restartCount=1, lastState=terminated(3)), {}),
+        (
+            "Always",
+            waiting("ImagePullBackOff", lastState=terminated(3)),
+            {"main": {"waiting": ["ImagePullBackOff", ""]}},
+        ),
+        ("Always", waiting("ContainerCreating", lastState=terminated(0, reason="Unknown")), {}),
+        (
+            "Always",
+            waiting("RunContainerError", lastState=terminated(3, ran_s=TAKEN_AT - 5)),
+            {"main": CRASH | {"runsFor": 0.0}},
+        ),
+        ("Always", UNREADY, {}),
+    ],
+    ids=[
+        *("exits", "has succeeded", "fails", "is not restarted", "has looped", "has crashed once"),
+        *("has lost its image", "returns after a reboot", "cannot start", "has no probe"),
+    ],
+)
+def test_a_container_crashes_only_if_it_would_be_restarted_again(original, policy, state, expected):
+    pod = original.pod("web", "a1", state=state, spec={"containers": [container()], "restartPolicy": policy})
+    assert troubles(conduct.of_live_pod(pod, TAKEN_AT)) == expected
+
+
+@pytest.mark.parametrize(("has_started", "probe"), [(False, "startup"), (True, "readiness")])
+def test_the_startup_probe_is_blamed_until_it_has_passed(original, has_started, probe):
+    spec = {"containers": [container(startupProbe=PROBE, readinessProbe=PROBE)]}
+    pod = original.pod("web", "a1", state=running(ready=False, started=has_started), spec=spec)
+    assert troubles(conduct.of_live_pod(pod, TAKEN_AT)) == {"main": {"failedProbe": probe}}
+
+
+@pytest.mark.parametrize(
+    ("fields", "state", "expected"),
+    [({}, running(), {"first": {"hangs": True}}), ({"restartPolicy": "Always"}, running(), {}), ({}, ended(0), {})],
+    ids=["still runs", "is a sidecar", "has succeeded"],
+)
+def test_an_init_container_must_end_unless_it_is_a_sidecar(original, fields, state, expected):
+    pod = original.pod("web", "a1", spec=pod_spec(initContainers=[container("first", **fields)]))
+    pod["status"]["initContainerStatuses"] = [{"name": "first", **state}]
+    assert troubles(conduct.of_live_pod(pod, TAKEN_AT)) == expected
+
+
+def test_a_job_ends_as_its_last_pod_did_apart_from_the_sidecars(original):
+    pod = original.job("billing", "a1")
+    pod["spec"]["initContainers"] = [container("first"), container("proxy", restartPolicy="Always")]
+    pod["spec"]["containers"].append(container("unstarted"))
+    pod["status"]["phase"] = "Failed"
+    pod["status"]["initContainerStatuses"] = [{"name": name, **ended(3)} for name in ("first", "proxy")]
+    pod["status"]["containerStatuses"] = [{"name": "main", **ended(3)}, {"name": "unstarted", **UNPULLED}]
+    record = original.record()
+    assert troubles(record["models"]["default/Job/billing"]["conduct"]) == {"first": CRASH, "main": CRASH}
+    assert record["troubled"] == {}
+
+
+@pytest.mark.parametrize(
+    "status",
+    [
+        {"reason": "Evicted"},
+        {"conditions": [{"type": "DisruptionTarget", "status": "True"}]},
+        {"containerStatuses": []},
+    ],
+    ids=["evicted", "preempted", "never started"],
+)
+def test_a_pod_that_has_not_ended_by_itself_says_nothing_about_its_job(original, status):
+    pod = original.job("billing", "a1")
+    pod["status"] |= {"phase": "Failed", "containerStatuses": [{"name": "main", **ended(137)}], **status}
+    model = original.record()["models"]["default/Job/billing"]
+    assert ("conduct" in model, model["doubts"]) == (False, [UNTRIED])
+
+
+def test_a_cron_jobs_next_job_takes_after_one_that_has_ended_or_else_succeeds_at_once(original):
+    def next_run() -> dict:
+        return troubles(original.record()["models"]["default/Job/billing-*"]["conduct"])
+
+    cron_job = original.cron_job("billing")
+    assert next_run() == {"main": {"runsFor": 1.0, "exitCode": 0, "exitReason": ""}}
+    failed = original.job("billing-100", "a1", cron_job)
+    failed["status"] |= {"phase": "Failed", "containerStatuses": [{"name": "main", **ended(3)}]}
+    original.pod("billing-100-retry", "a1", original.named("Job", "billing-100"))
+    original.job("billing-200", "a1", cron_job)
+    assert next_run() == {"main": CRASH}
+
+
+def test_the_pods_of_a_deployment_never_end(original):
+    (pod,) = original.deployment("web", ["a1"], ended(3))
+    pod["status"]["phase"] = "Failed"
+    models = original.record()["models"]
+    assert list(models) == [WEB, "default/ReplicaSet/web-*"]
+    assert not any("conduct" in model for model in models.values())
+
+
+@pytest.mark.parametrize(
+    ("metadata", "status"),
+    [({"deletionTimestamp": ago(0)}, {}), ({}, {"phase": "Failed"}), ({}, {"containerStatuses": []})],
+    ids=["leaving", "finished", "not begun"],
+)
+def test_a_sibling_that_does_not_run_is_no_evidence(original, metadata, status):
+    original.deployment("web", ["a1"])
+    sibling = add_young_sibling(original, UNREADY, age_s=3600)
+    sibling["metadata"] |= metadata
+    sibling["status"] |= status
+    record = original.record()
+    assert (record["troubled"], record["spared"], record["models"][WEB]["doubts"]) == ({}, [], [])
+
+
+@pytest.mark.parametrize(
+    ("state", "is_troubled"),
+    [(waiting("ContainerCreating"), False), (UNREADY, True)],
+    ids=["is being created", "is not ready"],
+)
+def test_a_young_pod_without_siblings_gets_time_only_to_be_created(original, state, is_troubled):
+    original.pod("web", "a1", state=state, spec={"containers": [container()]}, age_s=5)
+    assert bool(original.record()["troubled"]) == is_troubled
+
+
+def test_a_young_pod_that_crashes_is_not_just_starting(original):
+    original.deployment("web", ["a1"])
+    young = add_young_sibling(original, CRASHING, age_s=5)
+    assert list(original.record()["troubled"]) == [meta.uid(young)]
+
+
+def test_a_new_pod_starts_as_quickly_as_the_quickest_ready_sibling(original):
+    quick, slow, unready = original.deployment("web", ["a1"] * 3)
+    meta.condition(quick, "Ready")["lastTransitionTime"] = ago(DAY_S - 3)
+    meta.condition(slow, "Ready")["lastTransitionTime"] = ago(DAY_S - 8)
+    meta.condition(unready, "Ready")["status"] = "False"
+    assert original.record()["models"][WEB]["startsIn"] == 3
+
+
+@pytest.mark.parametrize(
+    ("kind", "label", "fields"),
+    [
+        ("StatefulSet", "controller-revision-hash", {"status": {"updateRevision": "2"}}),
+        ("DaemonSet", "pod-template-generation", {"metadata": {"annotations": {GENERATION: "2"}}}),
+    ],
+)
+def test_only_a_pod_of_the_current_template_shows_what_webhooks_add(original, kind, label, fields):
+    owner = original.add("apps/v1", kind, "db", spec={"template": {"spec": {"containers": [container()]}}}, **fields)
+    spec = {"containers": [container(), container("proxy")]}
+    pod = original.pod("db-0", "a1", owner, spec=spec, labels={label: "1"})
+    model = original.record()["models"][f"default/{kind}/db"]
+    assert ("additions" in model, model["doubts"]) == (False, [UNTRIED])
+    pod["metadata"]["labels"][label] = "2"
+    (doubt,) = original.record()["models"][f"default/{kind}/db"]["doubts"]
+    assert "proxy" in doubt
+
+
+def test_a_trouble_is_tied_to_the_new_template_only_if_the_sibling_was_made_from_it(original):
+    old = container(image="broken")
+    spec = {"template": {"spec": {"containers": [container()]}}}
+    owner = original.add("apps/v1", "StatefulSet", "db", spec=spec, status={"updateRevision": "2"})
+    original.pod("db-0", "a1", owner, UNPULLED, {"containers": [old]}, labels={"controller-revision-hash": "1"})
+    main = original.record()["models"]["default/StatefulSet/db"]["conduct"]["troubles"]["main"]
+    assert main["signature"] == signatures.of(old)
+
+
+@pytest.mark.parametrize(
+    ("kind", "generation", "is_owned"), [("ReplicaSet", 1, False), ("ReplicaSet", 2, True), ("StatefulSet", 2, False)]
+)
+def test_a_rewritten_image_is_inherited_if_the_template_cannot_have_changed(original, kind, generation, is_owned):
+    deployment = original.add("apps/v1", "Deployment", "web") if is_owned else None
+    spec = {"template": {"spec": {"containers": [container()]}}}
+    owner = original.add("apps/v1", kind, "web-5d8f", "default", deployment, {"generation": generation}, spec=spec)
+    original.pod("web-5d8f-0", "a1", owner, spec={"containers": [container(image="mirrored")]})
+    (edit,) = original.record()["models"][f"default/{kind}/web-5d8f"]["additions"]["edits"]
+    assert edit["pod"] == "mirrored"
+
+
+def test_what_a_pod_needs_of_its_node_is_a_doubt(original):
+    volumes = [{"name": kind, "hostPath": {"path": f"/{kind}", "type": kind}} for kind in ("File", "FileOrCreate")]
+    spec = {"containers": [container(image="local", imagePullPolicy="Never")], "volumes": volumes}
+    original.deployment("web", ["a1"], spec=spec | {"readinessGates": [{"conditionType": GATE}]})
+    assert original.record()["models"][WEB]["doubts"] == [
+        f"Their readiness gate {GATE} opens at once, although no operator runs here.",
+        "Every node is assumed to have the image local, which is never pulled.",
+        "Every node is assumed to have the path /File.",
+    ]
+
+
+def test_only_a_pod_that_keeps_its_name_and_differs_gets_a_model_of_its_own(original):
+    original.deployment("web", ["a1"])
+    add_young_sibling(original, UNREADY, age_s=DAY_S)
+    cache = original.cache("cache")
+    original.pod("cache-0", "a1", cache)
+    original.pod("cache-1", "a1", cache, UNREADY)
+    original.static_pod("etcd", "a1")
+    expected = [WEB, "default/ReplicaSet/web-*", "default/Cache/cache", "default/Cache/cache/cache-1"]
+    assert list(original.record()["models"]) == expected
+
+
+def test_only_the_lasting_pods_of_an_operator_come_back(original):
+    cache = original.cache("cache")
+    original.pod("cache-0", "a1", cache, generateName="cache-", deletionTimestamp=ago(0))
+    original.pod("first", "a1", cache)
+    for name, owner in (("done", cache), ("backup-0", original.cache("backup"))):
+        original.pod(name, "a1", owner)["status"]["phase"] = "Succeeded"
+    (operated,) = original.record()["operated"].values()
+    assert [pod["metadata"].get("name") for pod in operated["pods"]] == ["cache-0", "first"]
+    assert "default/backup" not in " ".join(guesses.not_copied(original.survey()))
+
+
+def test_static_pods_and_those_of_a_missing_owner_come_back(original):
+    original.static_pod("etcd", "a1")["metadata"]["managedFields"] = managed("containers")
+    original.deployment("web", ["a1"])
+    original.drop("ReplicaSet")
+    static, orphaned = original.record()["operated"].values()
+    assert static["pods"][0]["spec"]["nodeName"] == "a1"
+    assert (orphaned["path"], "nodeName" in orphaned["pods"][0]["spec"]) == ("", False)
+
+
+@pytest.mark.parametrize(
+    ("is_called", "age_s", "volume", "is_stalled"),
+    [(True, 600, "", True), (False, 600, "", False), (True, 5, "", False), (True, 600, "pv", False)],
+)
+def test_a_claim_is_stalled_if_its_provisioner_has_long_been_called(original, is_called, age_s, volume, is_stalled):
+    annotations = {"volume.kubernetes.io/storage-provisioner": "disk"} if is_called else {}
+    metadata = {"annotations": annotations, "creationTimestamp": ago(age_s)}
+    claim = original.add("v1", "PersistentVolumeClaim", "data", metadata=metadata, spec={"volumeName": volume})
+    assert (meta.uid(claim) in original.record()["stalledClaims"]) == is_stalled

@@ -88,7 +88,14 @@ def test_the_plugins_get_their_configurations_from_the_files_beside_the_database
 
 
 @pytest.mark.parametrize(
-    "document", [[], {"plugins": [7]}, {"plugins": [{"name": "PodSecurity", "configuration": {"defaults": 1}}]}]
+    "document",
+    [
+        [],
+        {"plugins": [7]},
+        {"plugins": [{"name": "PodSecurity", "configuration": {"defaults": 1}}]},
+        {"plugins": [{"name": "PodNodeSelector", "configuration": {}}]},
+        {"plugins": [{"name": "PodNodeSelector", "configuration": {"podNodeSelectorPluginConfig": {"shop": 1}}}]},
+    ],
 )
 def test_an_unusable_admission_configuration_is_named(original, document):
     original.static_pod("kube-apiserver", "a1", FILE)
@@ -125,3 +132,48 @@ def test_the_users_gates_and_plugins_replace_only_their_namesakes():
     made = component_flags.of(flagged, "kube-apiserver")
     assert made["feature-gates"] == "A=false,C=true,B=false"
     assert (made["enable-admission-plugins"], made["disable-admission-plugins"]) == ("Q", "P")
+
+
+def test_a_gate_that_lacks_its_dependency_is_dropped_alone():
+    original = Original("v1.35.0")
+    original.node("a1")
+    original.static_pod("kube-apiserver", "a1", f"--feature-gates=ClusterTrustBundleProjection=true,{GATE}")
+    assert flags(original.survey())["feature-gates"] == GATE
+    assert next(guesses.not_copied(original.survey())).endswith(f"control plane: the feature gate {GATE}.")
+
+
+@pytest.mark.parametrize(("flag", "other"), [("enable", "disable"), ("disable", "enable")])
+def test_one_list_of_plugins_sets_both_and_keeps_to_the_release(original, flag, other):
+    original.static_pod("kube-apiserver", "a1", f"--{flag}-admission-plugins=LimitRanger,PersistentVolumeLabel")
+    assert flags(original.survey()) == {f"{flag}-admission-plugins": "LimitRanger", f"{other}-admission-plugins": ""}
+
+
+def test_a_plugins_own_configuration_goes_before_its_file(original):
+    original.static_pod("kube-apiserver", "a1", FILE)
+    plugins = [{"name": "PodSecurity", "configuration": RESTRICTED, "path": "lost.yaml"}]
+    survey = with_files(original, {"admission.yaml": {"plugins": plugins}})
+    assert recording.build(survey, ())["admission"] == {"PodSecurity": RESTRICTED}
+
+
+@pytest.mark.parametrize("paths", [["other.yaml"], ["a/admission.yaml", "b/admission.yaml"]], ids=["none", "two"])
+def test_a_file_is_taken_only_if_it_alone_has_the_name(original, paths):
+    original.static_pod("kube-apiserver", "a1", FILE)
+    plugins = [{"name": "PodSecurity", "configuration": RESTRICTED}]
+    survey = with_files(original, {path: {"plugins": plugins, "from": path} for path in paths})
+    assert "admission" not in recording.build(survey, ())
+
+
+def test_the_flags_of_a_namesake_or_of_another_component_are_not_taken(original):
+    gates = f"--feature-gates={GATE}"
+    original.static_pod("kube-apiserver", "a1", gates)["metadata"]["namespace"] = "tenant"
+    del original.static_pod("kube-apiserver", original.node("a2")["metadata"]["name"], gates)["metadata"]["annotations"]
+    files = {"kube-scheduler.yaml": original.static_pod("kube-scheduler", "a1", gates), "kube-apiserver.yaml": "text"}
+    assert flags(with_files(original, files)) == {}
+    words = ["server", "--kubelet-arg", f"feature-gates={GATE}"]
+    original.named("Node", "a1")["metadata"]["annotations"]["k3s.io/node-args"] = json.dumps(words)
+    assert flags(original.survey()) == {}
+
+
+def test_a_gate_of_k0s_that_names_no_component_is_for_all(original):
+    k0s = {"kind": "ClusterConfig", "spec": {"featureGates": [{"name": "ContainerStopSignals", "enabled": True}]}}
+    assert flags(with_files(original, {"k0s.yaml": k0s}), "kube-scheduler") == {"feature-gates": GATE}
