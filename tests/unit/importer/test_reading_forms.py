@@ -6,7 +6,9 @@ import io
 import json
 import lzma
 import os
+import stat
 import tarfile
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -69,6 +71,9 @@ FORMS = {
     "xz": lzma.compress(JSON),
     "zstd in two frames": zstandard.compress(JSON[:99]) + zstandard.compress(JSON[99:]),
     "tar.gz": gzip.compress(files.tar({"x/a": as_json(A), "x/b": gzip.compress(as_yaml(B))})),
+    "JSON and a comment": JSON + b"# the end\n",
+    "files that each have a byte order mark": b"".join(b"\xef\xbb\xbf" + as_json(one) for one in (A, B)),
+    "a zip with a directory": files.zipped({"x/": b"", "x/a": JSON}),
     "a zip in a tar": files.tar({"inner": files.zipped({"a": as_yaml(A), "dir\\b": as_json(B)})}),
 }
 
@@ -225,6 +230,11 @@ BROKEN = {
     "an archive of one cut file": (files.tar({"b": JSON[:-9]}), "input0/b: the JSON is cut off"),
     "PowerShell's binary": (gzip.compress(JSON).decode("cp437").encode("utf-16"), "PowerShell's `>`"),
     "deep JSON": (b'{"kind": ' + b"[" * 5000 + b"]" * 5000 + b"}", "the JSON is damaged"),
+    "one value": (b"7", "it is not a cluster's database"),
+    "an archive of nothing useful": (files.tar({"a": b"Hello"}), "it holds no database"),
+    "nothing but invalid objects": (as_json(pod("a/b")), "none of the objects can be used; pods shop/a/b"),
+    "a zip with a password": (ZIP.replace(b"\x14\0\0\0\x08", b"\x14\0\1\0\x08"), "protected by a password"),
+    "a zip with bzip2": (ZIP.replace(b"\x14\0\0\0\x08", b"\x14\0\0\0\x0c"), "is not deflate"),
     "deep YAML": (b"kind: " + b"[" * 5000 + b"]" * 5000, "beyond a limit: exceeded max"),
 }
 
@@ -293,8 +303,16 @@ def test_an_error_does_not_quote_the_text(tmp_path: Path, value: str) -> None:
         ("FILES_MAX", 1, TAR, "more than the limit of 1 files"),
         ("OBJECTS_MAX", 1, JSON, "more than the limit of 1 objects"),
         ("OBJECT_BYTES_MAX", 256, YAML, "an object is larger than the limit of 256 bytes"),
+        ("OBJECT_BYTES_MAX", 256, JSON.replace(b"\n", b"") * 2, "an object is larger than the limit of 256 bytes"),
+        ("UNPACKED_BYTES_MAX", 15 << 10, files.tar({"a": gzip.compress(TAR)}), "archives are larger"),
+        ("UNPACKED_BYTES_MAX", 1024, b"a: &a " + b"x" * 600 + b"\nb: *a\n", "expand to more than the limit of 1 KiB"),
+        ("UNPACKED_BYTES_MAX", 1 << 20, gzip.compress(bytes(3 << 20)), "unpack to more than the limit of 1 MiB"),
+        ("OBJECTS_MAX", 2, files.tar({"a": JSON, "b": as_json(node("n"))}), "more than the limit of 2 objects"),
     ],
-    ids=["input", "gzip", "sum", "nesting", "files", "objects", "object"],
+    ids=[
+        *("input", "gzip", "sum", "nesting", "files", "objects", "object"),
+        *("object in JSON", "archives", "aliases", "binary", "objects of a member"),
+    ],
 )
 def test_each_limit_is_named(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int, content: bytes, cause: str
@@ -328,3 +346,65 @@ def test_workers_keep_the_order_and_report_errors(tmp_path: Path) -> None:
 def test_a_worker_that_dies_is_an_error() -> None:
     with pytest.raises(inputs.InputError, match="a worker process was killed"):
         list(workers.mapped(os._exit, [1, 1, 1]))
+
+
+UNRELATED = {
+    "empty": b"",
+    "._a.json": b"\0\5\x16\7",
+    "log.txt": b'{"level": "info"}\n{"level": ',
+    "errors.txt": b'{"level": "info"}\nerror: no such pod\n',
+    "notes.txt": b"title: [\n",
+    "utf-16.txt": "Größe".encode("utf-16")[:-1],
+}
+
+
+def test_a_damaged_file_that_never_had_objects_is_no_flaw(tmp_path: Path) -> None:
+    contents = read(tmp_path, files.tar({**UNRELATED, "a": JSON}))
+    assert (names(contents), contents.flaws) == (["a", "b"], [])
+
+
+def test_a_link_that_is_named_like_a_dump_is_a_flaw(tmp_path: Path) -> None:
+    file = io.BytesIO(files.zipped({"a": JSON}))
+    with zipfile.ZipFile(file, "a") as archive:
+        link = zipfile.ZipInfo("b.json")
+        link.external_attr = stat.S_IFLNK << 16
+        archive.writestr(link, "elsewhere")
+    (flaw,) = read(tmp_path, file.getvalue()).flaws
+    assert "b.json: it is a link or a device" in flaw.cause
+
+
+def test_keys_and_kubeconfigs_in_a_list_are_never_objects(tmp_path: Path) -> None:
+    keys = json.loads(files.encryption_configuration("aescbc"))
+    contents = read(tmp_path, as_json(listed(A, keys)))
+    assert (names(contents), contents.left_out, len(contents.encryption_configurations)) == (["a"], [], 1)
+    assert "takes no credentials" in refusal(tmp_path, JSON + as_json({"clusters": [], "users": []}))
+
+
+def test_an_object_without_a_name_is_not_skipped_like_another_document(tmp_path: Path) -> None:
+    generated = {"apiVersion": "example.com/v1", "kind": "Run", "metadata": {"generateName": "run-"}}
+    others = [{"apiVersion": "example.com/v1", "kind": "Options", "metadata": {}}, {"metadata": {"name": "x"}}]
+    documents = [A, {"apiVersion": "v1", "kind": "Secret"}, generated, *others]
+    contents = read(tmp_path, b"".join(map(as_json, documents)))
+    assert [one.resource for one in contents.left_out] == ["secrets", "runs.example.com"]
+    assert contents.notes == [f"Skipped 2 documents that are not objects in {tmp_path}/input0."]
+
+
+def test_a_cluster_info_dump_may_have_lost_its_logs_or_quote_one(tmp_path: Path) -> None:
+    quoting = pod("c")
+    quoting["metadata"]["annotations"] = {"note": "==== START logs for container main of pod shop/c ===="}
+    assert names(read(tmp_path, b"".join(DUMP[:-3]) + as_json(typed_list("Pod", quoting)))) == ["c", "n"]
+
+
+def test_a_long_text_in_one_line_is_not_taken_for_a_cut(tmp_path: Path) -> None:
+    data = {"a": "x" * 20_000}
+    text = json.dumps(listed(files.real("v1", "ConfigMap", "c", "shop", data=data))) + json.dumps(A)
+    assert read(tmp_path, text.encode()).of("configmaps")[0].object()["data"] == data
+
+
+def test_a_long_list_in_yaml_may_exceed_the_limit_of_one_object(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(yaml_text, "WHOLE_BYTES_MAX", 0)
+    monkeypatch.setattr(limits, "OBJECT_BYTES_MAX", len(YAML) - 1)
+    assert names(read(tmp_path, YAML)) == ["a", "b"]
+    assert f"line {line_of(YAML, b'kind: List')}: " in refusal(tmp_path, YAML.replace(b"kind: List", b"kind: List: a"))

@@ -9,9 +9,10 @@ from harness.samples import cluster_files as files
 from harness.samples.cluster_files import Object, as_json, listed, names, node, pod, read, real
 from kubette.api import releases
 from kubette.importer.reading import inputs
-from kubette.importer.reading.contents import Cause, Contents
+from kubette.importer.reading.contents import Cause, Contents, Defect
 
 TEMPLATE = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "main", "image": "web:1"}]}}
+QUEUES = {"names": {"kind": "Queue", "plural": "queues"}}
 SELECTOR = {"matchLabels": {"app": "web"}}
 
 
@@ -114,6 +115,11 @@ def requiring(**selector: Any) -> Object:
     return pod_with(affinity={"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": selector}})
 
 
+def definition_with(**spec: Any) -> Object:
+    given = files.definition()
+    return manifest(given["apiVersion"], given["kind"], "queues.example.com", spec=given["spec"] | QUEUES | spec)
+
+
 INVALID = {
     "no containers": (pod_with(containers=[]), "spec.containers is missing"),
     "a nameless container": (pod_with(containers=[{"image": "x"}]), "spec.containers[].name is missing"),
@@ -133,6 +139,9 @@ INVALID = {
         "cannot unmarshal number",
     ),
     "no object": (5, "it has no kind"),
+    "a misnamed definition": (definition_with(group="example.org"), "metadata.name is not spec.names.plural"),
+    "no storage version": (definition_with(versions=[{"name": "v1"}]), "exactly one storage version"),
+    "a family that the cluster lacks": (manifest("v1", "Service", "s", spec={"ipFamilies": ["IPv6"]}), "IPv6"),
 }
 
 
@@ -171,6 +180,11 @@ TANZU = pod("kube-apiserver-n", "kube-system", "kube-apiserver:v1.31.4_vmware.1"
 KUBEADM = real(
     "v1", "ConfigMap", "kubeadm-config", "kube-system", data={"ClusterConfiguration": "kubernetesVersion: v1.32.3\n"}
 )
+NAMESAKES = [
+    pod("kube-apiserver-n", "tenant", "kube-apiserver:v1.31.2", "kube-apiserver"),
+    pod("kube-apiserver-n", "kube-system", "proxy:v1.31.2", "sidecar"),
+    {**node("a", "v1.34.0"), "apiVersion": "example.com/v1", "kind": "Machine"},
+]
 NODES = [node("a", "v1.33.10+k3s1"), node("b", "v1.33.9"), node("c", "")]
 
 
@@ -184,6 +198,7 @@ NODES = [node("a", "v1.33.10+k3s1"), node("b", "v1.33.9"), node("c", "")]
         ([node("a", "v1.29.4-eks-036c24b")], "v1.29.4-eks-036c24b", "the newest kubelet", releases.latest("v1.30")),
         ([node("a", "v1.99.0")], "v1.99.0", "the newest kubelet", releases.latest()),
         ([pod("a")], "", "", releases.latest()),
+        ([*NODES, *NAMESAKES], "v1.33.10+k3s1", "the newest kubelet", "v1.33.10"),
     ],
 )
 def test_the_release_comes_from_the_best_evidence(
@@ -257,6 +272,7 @@ TWO_MOMENTS = {
     "two dumps": [as_json(pod("a")), as_json(pod("a", image="web:2"))],
     "two dumps in an archive": [files.tar({"mon": as_json(node("n")), "tue": as_json(node("n", "v1.35.0"))})],
     "a pod that was recreated": [as_json(listed(pod("a"), RECREATED))],
+    "a snapshot and a list in an archive": [files.tar({"a": SNAPSHOT, "b": as_json(listed(pod("b")))})],
     "two backups": [files.tar({f"{day}/resources/nodes/cluster/n.json": as_json(node("n")) for day in "ab"})],
 }
 
@@ -271,3 +287,75 @@ def test_two_files_may_have_an_object_in_the_same_state(tmp_path: Path) -> None:
     managed["metadata"]["managedFields"] = [{"manager": "m"}]
     contents = read(tmp_path, as_json(files.typed_list("Pod", pod("a"))), as_json(managed))
     assert (names(contents), contents.flaws) == (["a"], [])
+
+
+def test_a_pod_that_changes_within_one_bundle_is_a_flaw_and_an_event_is_none(tmp_path: Path) -> None:
+    events = [real("v1", "Event", "e", "shop", count=count) for count in (1, 2)]
+    assert read_objects(tmp_path, *events).flaws == []
+    contents = read_objects(tmp_path, *(pod("a", image=f"web:{number}") for number in range(3)))
+    assert [flaw.defect for flaw in contents.flaws] == [Defect.CHANGED_MEANWHILE]
+
+
+def test_two_versions_of_an_object_are_one_state_and_of_two_manifests_the_later_wins(tmp_path: Path) -> None:
+    scaling = {"scaleTargetRef": {"kind": "Job", "name": "j"}, "maxReplicas": 3}
+    old = real("autoscaling/v1", "HorizontalPodAutoscaler", "h", "shop", spec=scaling)
+    new = old | {"apiVersion": "autoscaling/v2", "spec": scaling | {"metrics": []}}
+    settings = [manifest("v1", "ConfigMap", "c", data={"a": value}) for value in "12"]
+    contents = read_objects(tmp_path, old, new, *settings)
+    assert (names(contents), only(contents, "configmaps")["data"]) == (["c", "h"], {"a": "2"})
+
+
+def test_a_manifest_keeps_its_name_status_and_generation(tmp_path: Path) -> None:
+    given = manifest("apps/v1", "Deployment", "d", spec={"template": TEMPLATE, "selector": SELECTOR})
+    given["metadata"] |= {"generateName": "d-", "generation": 4}
+    contents = read_objects(tmp_path, given | {"status": {"replicas": 2}}, pod("a"))
+    found = only(contents, "deployments.apps")
+    assert (found["metadata"]["name"], found["metadata"]["generation"], found["status"]) == ("d", 4, {"replicas": 2})
+    assert only(contents, "pods")["status"]["qosClass"] == "BestEffort"
+
+
+def test_each_type_of_service_gets_only_what_it_needs(tmp_path: Path) -> None:
+    ports = [{"port": 80}]
+    specs = {
+        "external": {"type": "ExternalName", "externalName": "example.com"},
+        "listed": {"clusterIPs": ["10.96.7.9"], "ports": ports},
+        "local": {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ipFamilies": ["IPv4"], "ports": ports},
+    }
+    contents = read_objects(tmp_path, *(manifest("v1", "Service", name, spec=spec) for name, spec in specs.items()))
+    found = [entry.object()["spec"] for entry in contents.of("services")]
+    expected = [(None, None), ("10.96.7.9", None), ("10.96.0.16", 30001)]
+    assert [(spec.get("clusterIP"), spec.get("healthCheckNodePort")) for spec in found] == expected
+
+
+def test_a_custom_resource_needs_a_version_of_its_definition(tmp_path: Path) -> None:
+    contents = read_objects(tmp_path, pod("a"))
+    contents.add(files.definition())
+    for version in ("v1", "v2"):
+        contents.add(manifest(f"example.com/{version}", "Cache", version))
+    assert only(contents, "caches.example.com")["metadata"]["generation"] == 1
+    assert [one.detail for one in contents.left_out] == [
+        "its CustomResourceDefinition lacks the version example.com/v2"
+    ]
+
+
+def test_the_resource_of_an_unknown_kind_is_guessed(tmp_path: Path) -> None:
+    kinds = {"example.com/v1": "Class", "example.org/v1": "Gateway", "v1": "Thing", "batch/v1": "Task"}
+    contents = read_objects(tmp_path, pod("a"), *(real(version, kind, "x") for version, kind in kinds.items()))
+    assert [(one.resource, "Definition" in one.detail) for one in contents.left_out] == [
+        *(("classes.example.com", True), ("gateways.example.org", True), ("things", False), ("tasks.batch", False))
+    ]
+
+
+def test_a_list_among_a_nodes_files_is_a_dump_and_a_single_object_is_configuration(tmp_path: Path) -> None:
+    members = {"etc/kubernetes/all.json": as_json(listed(pod("a"))), "etc/kubernetes/saved.json": as_json(pod("b"))}
+    assert names(read(tmp_path, files.tar(members))) == ["a"]
+
+
+def test_a_components_configuration_or_a_known_file_may_be_an_input_of_its_own(tmp_path: Path) -> None:
+    kubelet = b"apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\ntoken: kept\n"
+    given = {"a": kubelet, "kubeadm-flags.env": b"A=b\n"}
+    for name, content in given.items():
+        (tmp_path / name).write_bytes(content)
+    contents = inputs.read([str(tmp_path / name) for name in given], needs_objects=False)
+    assert [one.path for one in contents.configuration] == list(given)
+    assert b"token: kept" in contents.configuration[0].data

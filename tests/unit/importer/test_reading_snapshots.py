@@ -3,6 +3,7 @@
 import functools
 import gzip
 import hashlib
+import json
 import operator
 import struct
 from pathlib import Path
@@ -90,6 +91,10 @@ def test_a_value_in_a_former_version_is_converted(tmp_path: Path) -> None:
 
 TEMPLATE = {"metadata": {"labels": {"app": "a"}}, "spec": pod("a")["spec"]}
 BACKEND = {"serviceName": "web", "servicePort": 80}
+OLD_PATH = {"backend": {"serviceName": "web", "servicePort": "http"}}
+NEW_PATH = {"backend": {"service": {"name": "web", "port": {"name": "http"}}}, "pathType": "ImplementationSpecific"}
+ANY_APP = {"matchExpressions": [{"key": "app", "operator": "Exists"}]}
+ON_NODE = {"addresses": ["10.0.0.1"], "nodeName": "n"}
 FORMER = {
     "daemonsets": (
         real("extensions/v1beta1", "DaemonSet", "a", "shop", spec={"template": TEMPLATE, "templateGeneration": 4}),
@@ -110,6 +115,43 @@ FORMER = {
         ("endpoints",),
         [{"addresses": ["10.0.0.1"], "zone": "z"}],
     ),
+    "ingress with rules": (
+        real("extensions/v1beta1", "Ingress", "a", "shop", spec={"rules": [{}, {"http": {"paths": [OLD_PATH]}}]}),
+        ("spec",),
+        {"rules": [{}, {"http": {"paths": [NEW_PATH]}}]},
+    ),
+    "daemonsets with a generation": (
+        real("extensions/v1beta1", "DaemonSet", "a", "shop", spec={"template": TEMPLATE, "templateGeneration": 4}),
+        ("metadata", "annotations"),
+        {"deprecated.daemonset.template.generation": "4"},
+    ),
+    "deployments with a selector": (
+        real("apps/v1beta2", "Deployment", "a", "shop", spec={"template": TEMPLATE, "selector": ANY_APP}),
+        ("spec", "selector"),
+        ANY_APP,
+    ),
+    "poddisruptionbudgets": (
+        real("policy/v1beta1", "PodDisruptionBudget", "a", "shop", spec={"selector": ANY_APP}),
+        ("spec", "selector"),
+        ANY_APP,
+    ),
+    "endpointslices with a node": (
+        real(
+            *("discovery.k8s.io/v1beta1", "EndpointSlice", "a", "shop"),
+            addressType="IPv4",
+            endpoints=[{**ON_NODE, "topology": {"kubernetes.io/hostname": name}} for name in "nm"],
+        ),
+        ("endpoints",),
+        [ON_NODE, {**ON_NODE, "deprecatedTopology": {"kubernetes.io/hostname": "m"}}],
+    ),
+    "resourceclaims": (
+        real(
+            *("resource.k8s.io/v1beta1", "ResourceClaim", "a", "shop"),
+            spec={"devices": {"requests": [{"name": "gpu", "deviceClassName": "gpus"}]}},
+        ),
+        ("spec", "devices", "requests"),
+        [{"name": "gpu", "exactly": {"deviceClassName": "gpus", "allocationMode": "ExactCount", "count": 1}}],
+    ),
     "resourceslices": (
         real(
             *("resource.k8s.io/v1beta1", "ResourceSlice", "a"),
@@ -124,7 +166,7 @@ FORMER = {
 @pytest.mark.parametrize("prefix", FORMER)
 def test_a_version_whose_fields_have_changed_since_is_converted(tmp_path: Path, prefix: str) -> None:
     obj, path, expected = FORMER[prefix]
-    key = f"/registry/{prefix}/{'shop/' if 'namespace' in obj['metadata'] else ''}a"
+    key = f"/registry/{prefix.split()[0]}/{'shop/' if 'namespace' in obj['metadata'] else ''}a"
     for content in (snapshot([(key, as_json(obj))]), as_json(obj)):
         (entry,) = read(tmp_path, content).entries.values()
         assert entry.object()["apiVersion"].endswith("/v1")
@@ -231,3 +273,36 @@ def test_what_is_written_is_private_and_reads_back_the_same(tmp_path: Path) -> N
     assert path.stat().st_mode & 0o777 == 0o600
     again = inputs.read([str(path)])
     assert (again.entries, again.notes) == (contents.entries, [])
+
+
+@pytest.mark.parametrize(
+    ("plain", "is_read"),
+    [(json.dumps(secret("s")).encode(), True), (b'{"\x93', False), (b"\x93}", False)],
+    ids=range(3),
+)
+def test_a_decrypted_value_in_json_counts_only_if_it_is_whole(tmp_path: Path, plain: bytes, is_read: bool) -> None:
+    content = snapshot([POD, encrypted("aescbc", "/registry/secrets/shop/s", plain)])
+    contents = read(tmp_path, content, encryption_configuration("aescbc"))
+    assert [one.cause for one in contents.left_out] == ([] if is_read else [Cause.UNDECRYPTED])
+
+
+def test_a_value_that_is_left_out_is_named_by_its_resource_and_its_cause(tmp_path: Path) -> None:
+    writes = [
+        POD,
+        ("/registry/deployments/shop/d", as_json(secret("d"))),
+        ("/registry/pods/shop/b", protobuf_encoding.envelope("v9", "Pod", b"")),
+        ("/registry/secrets/shop/s", b"k8s:enc:\0"),
+    ]
+    assert [(one.cause, one.resource) for one in read(tmp_path, snapshot(writes)).left_out] == [
+        (Cause.INVALID, "deployments.apps"),
+        (Cause.UNKNOWN_KIND, "pods"),
+        (Cause.UNDECRYPTED, "secrets"),
+    ]
+
+
+def test_a_members_file_without_spare_pages_is_not_a_snapshot_that_lacks_its_hash(tmp_path: Path) -> None:
+    assert names(read(tmp_path, files.tar({"snap/db": streamed()}))) == ["a"]
+    content = bytearray(streamed())
+    struct.pack_into("<Q", content, 16 + 48, 11)
+    struct.pack_into("<Q", content, 16 + 56, fnv.hash64(content[16:72]))
+    assert names(read(tmp_path, bytes(content))) == ["a"]

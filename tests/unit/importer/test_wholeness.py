@@ -20,6 +20,7 @@ Members = Mapping[str, bytes]
 
 BUDGETS = "poddisruptionbudgets.policy"
 SNAPSHOT_CONTENTS = "volumesnapshotcontents.snapshot.storage.k8s.io"
+PREFERRED_POD = "nightly/resources/pods/v1-preferredversion/namespaces/shop/a.json"
 OBJECTS = {  # by resource, with the part of their key in etcd
     "namespaces": ("namespaces", real("v1", "Namespace", "shop")),
     "nodes": ("minions", node("n")),
@@ -180,6 +181,17 @@ def test_an_unreadable_file_may_have_had_budgets(tmp_path: Path) -> None:
         (velero({"excludedClusterScopedResources": [SNAPSHOT_CONTENTS], "includedClusterScopedResources": ["*"]}), []),
         (velero(progress={"itemsBackedUp": 99}), ["damaged-backup", "no-budgets"]),
         ({**velero(), "velero-backup.json": b"{}"}, ["unknown-outcome"]),
+        (velero(errors=1), ["failed-backup", "no-budgets"]),
+        (velero(progress={}), ["unknown-outcome"]),
+        (velero(progress={"itemsBackedUp": 1}), ["damaged-backup", "no-budgets"]),
+        (velero(progress={"itemsBackedUp": 1}, backupItemOperationsAttempted=1), []),
+        (velero({"excludedNamespaces": ["shop"]}), ["filtered-backup"]),
+        (velero({"includeClusterResources": False}), ["filtered-backup"]),
+        ({**velero(), PREFERRED_POD: as_json(pod("a", image="web:2"))}, ["damaged-backup"]),
+        ({**velero(), PREFERRED_POD: dump()}, ["unreadable-file", "no-budgets"]),
+        ({**velero(), PREFERRED_POD: bytes(9)}, ["unreadable-file", "no-budgets"]),
+        ({**velero(), "other.json": as_json(real("example.com/v1", "Backup", "b"))}, []),
+        ({**velero(), "other.json": as_json(real("velero.io/v1", "Schedule", "s"))}, []),
     ],
 )
 def test_veleros_own_record_decides(tmp_path: Path, members: Members, expected: list[str]) -> None:
@@ -239,3 +251,75 @@ def test_objects_that_never_had_an_original_lack_no_budgets(tmp_path: Path) -> N
     assert "no-budgets" in rules(written("Namespace"))
     assert rules(written("Node", uid="1")) == ["no-secrets", "no-pods", "missing-resources"]
     assert "no-budgets" in rules(written("Node", uid="1", resourceVersion="7"))
+
+
+def test_only_a_whole_backup_of_velero_shows_that_the_original_has_no_secrets(tmp_path: Path) -> None:
+    members = {name: one for name, one in velero(progress={"itemsBackedUp": 8}).items() if "/secrets/" not in name}
+    assert rules(tmp_path, files.tar(members)) == []
+    del members["velero-backup.json"]
+    assert rules(tmp_path, files.tar(members)) == ["unknown-outcome", "no-secrets"]
+
+
+@pytest.mark.parametrize(
+    ("changes", "cause"),
+    [
+        ({"1.key": None, "1.data": None}, "1.key is missing"),
+        ({"1.key": None}, "1.key is missing"),
+        ({"1.data": None}, "1.data is missing"),
+        ({"1.key": b""}, "1.key is empty"),
+        ({"1.key": WRITES[0][0].encode()}, "repeats another key"),
+    ],
+)
+def test_a_backup_of_microk8s_needs_both_files_of_each_number(tmp_path: Path, changes: dict, cause: str) -> None:
+    members = {**microk8s(), **{f"backup/{name}": content for name, content in changes.items()}}
+    contents = files.read(tmp_path, files.tar({name: one for name, one in members.items() if one is not None}))
+    (flaw,) = contents.flaws
+    assert cause in flaw.cause
+    assert not contents.is_whole
+
+
+def test_files_that_only_have_the_names_of_microk8s_are_no_moment(tmp_path: Path) -> None:
+    assert rules(tmp_path, files.tar({"keys/0.key": b"word", "keys/0.data": b"/", "dump": dump()})) == []
+
+
+FRAME = 32 + 24 + 4096  # where the second frame of a log begins
+
+
+@pytest.mark.parametrize(
+    "log",
+    [KINE["state.db-wal"][:9], *(flipped(KINE["state.db-wal"], at) for at in (0, 24, FRAME + 8, FRAME + 99))],
+    ids=["cut", "magic", "checksum", "salt", "page"],
+)
+def test_a_damaged_log_is_noticed_without_its_index(tmp_path: Path, log: bytes) -> None:
+    assert rules(tmp_path, files.tar({"state.db": KINE["state.db"], "state.db-wal": log})) == ["damaged-backup"]
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        (KINE["state.db"][:20], "is cut off after 20 bytes"),
+        (KINE["state.db"][:-1], "does not end with a whole page"),
+        (KINE["state.db"].replace(b"/registry/minions/n", b"/registry/minions/m", 1), "fails SQLite's integrity check"),
+    ],
+    ids=["header", "page", "key"],
+)
+def test_a_damaged_database_of_kine_is_refused(tmp_path: Path, content: bytes, cause: str) -> None:
+    assert cause in files.refusal(tmp_path, content)
+
+
+def test_a_shortcomings_subject_does_not_have_the_name_of_its_input(tmp_path: Path) -> None:
+    for content, subject in ((files.tar({"a": dump(), "x/b.json": b"{"}), "x/b.json"), (KINE["state.db"], "input0")):
+        survey = Survey(files.read(tmp_path, content))
+        assert wholeness.shortcomings(survey, gaps.find(survey))[0].subject == subject
+
+
+def test_an_unreadable_file_is_harmless_beside_a_database_or_among_a_nodes_files(tmp_path: Path) -> None:
+    assert rules(tmp_path, files.tar({**BACKUPS["etcd"], "b.json": b"{"})) == []
+    assert rules(tmp_path, files.tar({"a": dump(), "etc/kubernetes/b.json": b"{"})) == []
+    assert "unreadable-file" in rules(tmp_path, files.tar({"a": dump(), "etc/kubernetes/c": MANIFEST, "b.json": b"{"}))
+
+
+@pytest.mark.parametrize("evidence", [{"listed": "nodes", "exitCode": 0}, files.typed_list("Pod")])
+def test_an_excerpt_that_says_what_it_has_may_lack_budgets(tmp_path: Path, evidence: Object) -> None:
+    excerpt = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a", "uid": "1"}}
+    assert "no-budgets" in rules(tmp_path, as_json(excerpt) + as_json(evidence))
