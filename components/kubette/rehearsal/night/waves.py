@@ -42,7 +42,7 @@ def rehearse_outage(survey: Survey, gaps: Gaps, names: Sequence[str], zone: str,
     for number, (name, nodes) in enumerate(losses.items(), 1):
         stage.witness.begin_wave(f"outage {number} of {len(losses)}")
         played.append(stage.simulation.play_aside(functools.partial(outage.play, stage, plane, name, nodes)))
-    loses_zones = not names and any(name.startswith("zone ") for name in losses)
+    loses_zones = any(name.startswith("zone ") for name in losses)
     each = "any one zone" if loses_zones else "any one node"
     subject = f"Losing {next(iter(losses)) if len(losses) == 1 else each}"
     report = _report(stage, subject, [], played, is_drain=False)
