@@ -15,11 +15,16 @@ from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from harness.clusters.saved_cluster import NOW, SavedCluster, extra_args
+from harness.samples.originals import Original
+from kubette.api import releases
+from kubette.importer.reading.contents import Cause, LeftOut
 from kubette.importer.reading.errors import InputError
 from kubette.rehearsal.findings import Severity
-from kubette.rehearsal.upgrade import archives
+from kubette.rehearsal.upgrade import api_versions, archives
+from kubette.rehearsal.upgrade.inventory import Inventory
 
 FLOW_CONTROL = "flowcontrol.apiserver.k8s.io"
+ENCRYPTED_RELEASE = LeftOut(Cause.UNDECRYPTED, "secrets", "shop/sh.helm.release.v1.a.v1", "")
 
 
 @pytest.mark.parametrize(
@@ -255,3 +260,65 @@ def test_an_external_etcd_is_left_alone(tmp_path: Path) -> None:
     saved.kubeadm["etcd"] = {"external": external | {"endpoints": ["https://127.0.0.1:2379"]}}
     assert saved.stages("1.34.0") == {}
     assert "unseen:etcd" in saved.findings("1.34.0")
+
+
+def test_a_runtime_that_does_not_tell_its_version_is_not_called_old(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path, "v1.34.3")
+    saved.info("w1")["containerRuntimeVersion"] = "containerd://Unknown"  # The kubelet cannot reach it.
+    saved.info("w2")["containerRuntimeVersion"] = "containerd://2.0.0"
+    assert [name for name in saved.findings("1.35.0") if "runtime" in name] == []
+
+
+@pytest.mark.parametrize(
+    ("start", "target", "how", "expected"),
+    [
+        ("1.31.4", "1.32.0", {}, [("undecided", False)]),
+        ("1.32.0", "1.32.5", {}, [("note", False)]),
+        ("1.31.4", "1.32.0", {"is_whole": True}, []),
+        ("1.31.4", "1.32.0", {"is_whole": True, "left_out": [ENCRYPTED_RELEASE]}, [("undecided", True)]),
+    ],
+)
+def test_unseen_helm_releases_are_a_doubt_only_if_a_version_goes(start: str, target: str, how: dict, expected) -> None:
+    found = api_versions.of_helm(Original().survey(**how), releases.parse(start), releases.parse(target))
+    assert [(one.severity, "encryption configuration" in one.change) for one in found] == expected
+
+
+@pytest.mark.parametrize(("start", "severity"), [("1.31.4", "fails"), ("1.32.0", "note")])
+def test_helm_may_keep_a_release_uncompressed_in_a_config_map(start: str, severity: str) -> None:
+    manifest = f"apiVersion: {FLOW_CONTROL}/v1beta3\nkind: FlowSchema\n"
+    data = {"release": base64.b64encode(json.dumps({"manifest": manifest}).encode()).decode()}
+    original = Original()
+    original.add("v1", "Secret", "unrelated", metadata={"labels": {"status": "deployed"}})
+    original.add("v1", "ConfigMap", "sh.helm.release.v1.a.v1", metadata={"labels": {"status": "deployed"}}, data=data)
+    found = api_versions.of_helm(original.survey(), releases.parse(start), releases.parse("1.32.5"))
+    assert [one.severity for one in found] == [severity]
+
+
+def test_a_client_counts_only_for_a_version_that_goes_on_the_way() -> None:
+    def rules(original: Original) -> list[str]:
+        found = api_versions.of_clients(original.survey(), releases.parse("1.32.0"), releases.parse("1.33.0"))
+        return [one.rule for one in found]
+
+    original = Original()
+    fields = [{"manager": "argo", "apiVersion": f"{FLOW_CONTROL}/{version}"} for version in ("v1beta3", "v1")]
+    original.add(f"{FLOW_CONTROL}/v1", "FlowSchema", "a", "", metadata={"managedFields": fields})
+    original.node("a")
+    assert rules(original) == []
+    original.drop("FlowSchema")
+    assert rules(original) == ["unseen"]
+
+
+def test_a_snapshot_lacks_only_what_could_not_be_read_in_kube_system() -> None:
+    names = {"configmaps": "kube-system/kubeadm-config", "pods": "shop/web"}
+    unread = [LeftOut(Cause.UNDECRYPTED, resource, name, "") for resource, name in names.items()]
+    inventory = Inventory(Original().survey(is_whole=True, left_out=unread))
+    assert (inventory.lacks("configmaps"), inventory.lacks("pods")) == (True, False)
+
+
+def test_a_kubelets_flag_decides_about_cgroup_v1_unless_the_kubelet_is_new_enough(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path, "v1.34.3")
+    saved.kubelet["failCgroupV1"] = False
+    for name, value in (("w1", "true"), ("w2", "false"), ("cp1", "true")):
+        saved.archives[name] = {"var/lib/kubelet/kubeadm-flags.env": f"KUBELET_KUBEADM_ARGS=--fail-cgroupv1={value}"}
+    saved.info("cp1")["kubeletVersion"] = "v1.35.0"
+    assert saved.findings("1.35.0")["unseen:cgroups"].cause.endswith("the cgroups of w1.")

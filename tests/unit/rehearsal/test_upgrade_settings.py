@@ -280,3 +280,39 @@ def test_an_error_without_a_setting_is_named_by_its_words(tmp_path: Path) -> Non
         FLAGS_FILE: "A=b",
     }
     assert "refused-setting:kube-apiserver/cp1/etcd-servers-must-be-specified" in saved.findings("1.34.0")
+
+
+def test_an_edit_is_told_apart_from_what_the_config_maps_have_too(tmp_path: Path) -> None:
+    server = extra_args(audit_policy_file="/extra/audit.yaml") | VOLUME
+    saved = SavedCluster(tmp_path, apiServer=server | {"extraEnvs": [{"name": "KEPT", "value": "a"}]})
+    saved.container("Pod/kube-apiserver-cp1")["command"].append("--allow-privileged=false")
+    saved.objects["Pod/kube-scheduler-cp1"]["spec"]["initContainers"] = [{"name": "setup", "image": "a"}]
+    saved.container("DaemonSet/kube-proxy")["command"].append("--v=4")
+    saved.archives["w1"] = {KUBELET_FILE: go_yaml.dump(saved.kubelet | {"logging": {"verbosity": 4}})}
+    found = {name: one for name, one in saved.findings("1.34.0").items() if one.rule != "unseen"}
+    assert {name: one.severity for name, one in found.items()} == {
+        "dropped-flag:kube-apiserver/cp1/allow-privileged": Severity.FAILS,
+        "dropped-container:kube-scheduler/cp1/setup": Severity.FAILS,
+        "dropped-flag:kube-proxy/v": Severity.NOTE,
+        "dropped-field:kubelet/w1/logging.verbosity": Severity.NOTE,
+    }
+    assert found["dropped-flag:kube-apiserver/cp1/allow-privileged"].cause.endswith("so kubeadm drops it.")
+
+
+def test_the_archives_of_one_node_add_up_and_its_drop_ins_count(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path, "v1.32.3")
+    flags = "KUBELET_KUBEADM_ARGS=--config-dir=/etc/kubernetes/d"
+    saved.archives["w1-flags"] = {FLAGS_FILE: flags}
+    saved.archives["w1-files"] = {
+        "etc/kubernetes/d/a.conf": "featureGates: {AppArmor: true}",
+        "etc/kubernetes/d/b.conf.old": "featureGates: {KMSv2: true}",
+    }
+    assert list(saved.stages("1.33.0")) == ["refused-setting:kubelet/w1/featureGates/AppArmor"]
+
+
+def test_a_dump_without_daemon_sets_does_not_show_that_kube_proxy_was_deleted(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path, "v1.30.3")
+    saved.objects["DaemonSet/kube-proxy"]["metadata"]["name"] = "cilium"
+    assert saved.stages("1.31.0") == {"restored-addon:kube-proxy": "1.31"}  # Its ConfigMap is still there.
+    saved.remove("DaemonSet/")
+    assert saved.stages("1.31.0") == {}

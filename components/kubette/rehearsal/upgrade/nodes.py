@@ -77,6 +77,8 @@ def runtimes(inventory: Inventory, way: Sequence[Release]) -> Iterator[Finding]:
     for runtime, names in by_runtime.items():
         name, _, version = runtime.partition("://")
         numbers = _numbers(version)
+        if not numbers:  # A kubelet reports `Unknown` while it cannot reach its runtime.
+            continue
         where = f"{name} {version} on {wording.listed(names)}"
         if numbers < _FIRST_WITH_CRI_V1.get(name, ()):
             cause = f"{where} lacks the version v1 of CRI, without which the kubelet does not start."
