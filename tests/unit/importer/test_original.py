@@ -497,3 +497,24 @@ def test_a_claim_is_stalled_if_its_provisioner_has_long_been_called(original, is
     metadata = {"annotations": annotations, "creationTimestamp": ago(age_s)}
     claim = original.add("v1", "PersistentVolumeClaim", "data", metadata=metadata, spec={"volumeName": volume})
     assert (meta.uid(claim) in original.record()["stalledClaims"]) == is_stalled
+
+
+def test_a_replica_set_without_a_deployment_has_no_family(original):
+    original.generated(original.add("apps/v1", "ReplicaSet", "web-5d8f", spec={}), ["a1"])
+    assert list(original.record()["models"]) == [WEB]
+
+
+def test_a_healthy_young_pod_is_the_model_although_an_older_sibling_fails(original):
+    original.deployment("web", ["a1"], UNPULLED)
+    add_young_sibling(original, running(5), age_s=5)
+    assert original.record()["models"][WEB]["conduct"] == {}
+
+
+@pytest.mark.parametrize("is_recent", [True, False])
+def test_a_label_is_inherited_only_if_all_comparable_siblings_have_it(original, is_recent):
+    """A sibling can be compared if it is as young as the newest, or has the same containers."""
+    added = {"containers": [container(), container("proxy")]} if is_recent else None
+    original.deployment("web", ["a1"], added=added)
+    newest = add_young_sibling(original, HEALTHY, DAY_S - 5 if is_recent else 3600)
+    newest["metadata"]["labels"] = {"role": "leader"}
+    assert "labels" not in original.record()["models"][WEB]["additions"]

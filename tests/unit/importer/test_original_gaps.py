@@ -295,3 +295,9 @@ def test_the_account_names_each_trouble_and_each_guess_once(original):
         "Guess: pods come back although their controller does not run here (Cache default/cache).",
         "Guess: the default scheduler does the work of batch.",
     ]
+
+
+def test_a_pods_second_owner_may_be_missing_too(original):
+    owner = {"apiVersion": "example.com/v1", "kind": "Cache", "name": "gone", "uid": "1"}
+    original.of("Pod")[0]["metadata"]["ownerReferences"].append(owner)
+    assert gaps.find(original.survey()).owners == {"Cache": 1}

@@ -72,7 +72,7 @@ FORMS = {
     "zstd in two frames": zstandard.compress(JSON[:99]) + zstandard.compress(JSON[99:]),
     "tar.gz": gzip.compress(files.tar({"x/a": as_json(A), "x/b": gzip.compress(as_yaml(B))})),
     "JSON and a comment": JSON + b"# the end\n",
-    "files that each have a byte order mark": b"".join(b"\xef\xbb\xbf" + as_json(one) for one in (A, B)),
+    "a byte order mark between two files": as_json(A) + b"\xef\xbb\xbf" + as_json(B),
     "a zip with a directory": files.zipped({"x/": b"", "x/a": JSON}),
     "a zip in a tar": files.tar({"inner": files.zipped({"a": as_yaml(A), "dir\\b": as_json(B)})}),
 }

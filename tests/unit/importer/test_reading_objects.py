@@ -273,6 +273,7 @@ TWO_MOMENTS = {
     "two dumps in an archive": [files.tar({"mon": as_json(node("n")), "tue": as_json(node("n", "v1.35.0"))})],
     "a pod that was recreated": [as_json(listed(pod("a"), RECREATED))],
     "a snapshot and a list in an archive": [files.tar({"a": SNAPSHOT, "b": as_json(listed(pod("b")))})],
+    "a snapshot and a record of Velero": [SNAPSHOT, as_json(real("velero.io/v1", "Backup", "b", "velero"))],
     "two backups": [files.tar({f"{day}/resources/nodes/cluster/n.json": as_json(node("n")) for day in "ab"})],
 }
 
@@ -359,3 +360,34 @@ def test_a_components_configuration_or_a_known_file_may_be_an_input_of_its_own(t
     contents = inputs.read([str(tmp_path / name) for name in given], needs_objects=False)
     assert [one.path for one in contents.configuration] == list(given)
     assert b"token: kept" in contents.configuration[0].data
+
+
+@pytest.mark.parametrize("kind", ["AccessList", "Config", "EncryptionConfig"])
+def test_a_custom_kind_may_have_the_name_of_a_list_or_a_configuration(tmp_path: Path, kind: str) -> None:
+    selector = {"matchExpressions": [{"key": "a", "operator": "Matches"}]}
+    custom = real("example.com/v1", kind, "a", "shop", spec={"selector": selector})
+    definition = definition_with(names={"kind": kind, "plural": "queues"})
+    for given in (as_json(listed(definition, custom)), as_json(definition) + as_json(custom)):
+        assert only(read(tmp_path, given), "queues.example.com")["spec"] == custom["spec"]
+
+
+def test_a_real_service_keeps_both_of_its_families(tmp_path: Path) -> None:
+    spec = {
+        "clusterIP": "10.96.0.9",
+        "clusterIPs": ["10.96.0.9", "fd00::9"],
+        "ipFamilies": ["IPv4", "IPv6"],
+        "ipFamilyPolicy": "RequireDualStack",
+    }
+    found = only(read_objects(tmp_path, real("v1", "Service", "s", "shop", spec=spec)), "services")
+    assert found["spec"].items() >= spec.items()
+
+
+def test_a_kind_is_served_from_its_first_release(tmp_path: Path) -> None:
+    cidr = real("networking.k8s.io/v1", "ServiceCIDR", "kubernetes", spec={"cidrs": ["10.96.0.0/12"]})
+    assert names(read_objects(tmp_path, node("n", "v1.33.1"), cidr)) == ["kubernetes", "n"]
+
+
+def test_a_definition_in_its_beta_version_is_converted(tmp_path: Path) -> None:
+    spec = {"group": "example.com", "version": "v1", "scope": "Namespaced", "names": QUEUES["names"]}
+    given = real("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition", "queues.example.com", spec=spec)
+    assert names(read_objects(tmp_path, given, real("example.com/v1", "Queue", "q"))) == ["q", "queues.example.com"]

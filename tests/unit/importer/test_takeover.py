@@ -177,3 +177,8 @@ def test_the_flags_of_a_namesake_or_of_another_component_are_not_taken(original)
 def test_a_gate_of_k0s_that_names_no_component_is_for_all(original):
     k0s = {"kind": "ClusterConfig", "spec": {"featureGates": [{"name": "ContainerStopSignals", "enabled": True}]}}
     assert flags(with_files(original, {"k0s.yaml": k0s}), "kube-scheduler") == {"feature-gates": GATE}
+
+
+def test_a_file_that_is_no_pod_does_not_show_the_settings(original):
+    said = guesses.not_copied(with_files(original, {"kube-apiserver.yaml": "--feature-gates=A=true"}))
+    assert "does not show the API server's feature gates" in next(said)

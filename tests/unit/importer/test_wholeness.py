@@ -323,3 +323,18 @@ def test_an_unreadable_file_is_harmless_beside_a_database_or_among_a_nodes_files
 def test_an_excerpt_that_says_what_it_has_may_lack_budgets(tmp_path: Path, evidence: Object) -> None:
     excerpt = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a", "uid": "1"}}
     assert "no-budgets" in rules(tmp_path, as_json(excerpt) + as_json(evidence))
+
+
+def test_a_nodes_manifest_does_not_make_a_backup_whole(tmp_path: Path) -> None:
+    members = {name: one for name, one in velero().items() if "/secrets/" not in name and "backup" not in name}
+    written = as_json({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}})
+    assert "secrets" in gaps.find(Survey(files.read(tmp_path, files.tar(members), written))).absent
+
+
+@pytest.mark.parametrize("evidence", [{"listed": "secrets", "exitCode": 0}, {"apiVersion": "v1", "kind": "SecretList"}])
+def test_another_file_may_show_that_there_are_no_secrets(tmp_path: Path, evidence: Object) -> None:
+    assert rules(tmp_path, files.tar({"a": dump("secrets"), "b": as_json(evidence)})) == []
+
+
+def test_a_file_that_cannot_be_unpacked_hides_nothing_of_a_database(tmp_path: Path) -> None:
+    assert rules(tmp_path, files.tar({**BACKUPS["etcd"], "b.gz": gzip.compress(dump())[:-4]})) == ["unreadable-file"]

@@ -1,4 +1,4 @@
-"""How a drain evicts one pod, and what it says about a pod that stays. Fakes stand in for the simulation."""
+"""How a night evicts a pod, follows a wave and explains what stays. Fakes stand in for the simulation."""
 
 import asyncio
 from types import SimpleNamespace
@@ -6,14 +6,18 @@ from types import SimpleNamespace
 import pytest
 
 from harness.samples import nights
-from harness.samples.originals import UNREADY, Original, ago
+from harness.samples.originals import UNREADY, Original, ago, pod_spec
 from kubette.apimachinery import meta, status
 from kubette.client.store import Store, by_namespace
 from kubette.rehearsal.findings import Finding
-from kubette.rehearsal.night import drain
+from kubette.rehearsal.night import drain, outage
+from kubette.rehearsal.night.control_plane import ControlPlane
 from kubette.rehearsal.night.kubectl_drain import Eviction
+from kubette.rehearsal.night.witness import Witness
 from kubette.rehearsal.night.workloads import Tally
+from kubette.rehearsal.report import Dip
 
+WEB = "deployment/default/web"
 FULL = {"type": "PodScheduled", "status": "False", "message": "0/2 nodes are available: 2 Insufficient cpu."}
 
 
@@ -119,7 +123,7 @@ async def test_an_eviction_is_retried_only_while_a_budget_refuses_it(
     async def request(*_, **__) -> None:
         error = remaining.pop(0)
         if error is None or error.code == 404:
-            pods.clear()
+            asyncio.get_running_loop().call_later(30, pods.clear)
         if error:
             raise error
 
@@ -133,3 +137,53 @@ async def test_an_eviction_is_retried_only_while_a_budget_refuses_it(
     assert not eviction.has_succeeded
     await asyncio.wait_for(eviction.run(), 60)
     assert (eviction.has_succeeded, eviction.was_refused, remaining) == (has_succeeded, was_refused, [])
+    assert (not pods) == has_succeeded
+
+
+def witness_of(original: Original) -> Witness:
+    """Return a witness at the beginning of a wave. Its informers never start, so a test tells it each change."""
+    simulation = SimpleNamespace(client=None, listeners=[], follow=lambda _: None)
+    witness = Witness(simulation, Tally(original.survey(), original.record()), lambda _: None)
+    for pod in original.of("Pod"):
+        witness._pod_added(pod)
+    witness.begin_wave("a")
+    return witness
+
+
+def test_a_wave_is_over_when_the_replacement_is_ready_and_the_old_pod_has_gone(original) -> None:
+    witness = witness_of(original)
+    old = original.of("Pod")[0]
+    old["metadata"]["deletionTimestamp"] = ago(0)
+    old["status"]["conditions"].append({"type": "DisruptionTarget", "reason": "PreemptionByScheduler"})
+    witness._pod_seen(old)
+    witness._pod_added(original.pod("web-5d8f-new", "b", original.named("ReplicaSet", "web-5d8f")))
+    assert (witness.is_whole(), witness.preempted) == (False, {WEB})
+    witness._pod_gone(old)
+    assert witness.is_whole()
+
+
+def test_only_a_refusal_and_a_jobs_failure_are_kept_of_the_events(original) -> None:
+    witness = witness_of(original)
+    events = [("Job", "FailedCreate"), ("Job", "PodFailurePolicy"), ("Job", "Completed"), ("Run", "PodFailurePolicy")]
+    for kind, reason in events:
+        about = {"kind": kind, "namespace": "default", "name": "a", "uid": "1"}
+        witness._hear({"involvedObject": about, "reason": reason, "message": reason})
+    assert witness.refusals == {"job/default/a": "FailedCreate"}
+    assert witness.failed_jobs == {"job/default/a": "PodFailurePolicy"}
+
+
+def test_an_outage_waits_for_a_toleration_of_up_to_a_day(original) -> None:
+    tolerations = [{}, {"tolerationSeconds": 86_400}, {"tolerationSeconds": 86_401}]
+    original.deployment("patient", ["a"], spec=pod_spec(tolerations=tolerations))
+    witness = witness_of(original)
+    witness.tally.lose({"a"})
+    assert witness._own_timers_s() == 86_400
+
+
+@pytest.mark.parametrize(("node", "dips"), [("a", [Dip(WEB, 2, 1, 1, "no control plane")]), ("c", [])])
+async def test_without_a_quorum_an_outage_never_ends_and_nothing_moves(original, node, dips) -> None:
+    witness = witness_of(original)
+    stage = SimpleNamespace(witness=witness, by_workload=lambda pods: {WEB: pod for pod in pods}, bugs=list)
+    played = await outage.play(stage, ControlPlane({node}, set()), node, [node])
+    assert (played.wave.ends, played.wave.dips, played.moved) == (False, dips, {})
+    assert [one.name for one in played.findings] == ["quorum-lost:etcd"]
