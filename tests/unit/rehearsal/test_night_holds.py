@@ -183,7 +183,7 @@ def test_an_outage_waits_for_a_toleration_of_up_to_a_day(original) -> None:
 @pytest.mark.parametrize(("node", "dips"), [("a", [Dip(WEB, 2, 1, 1, "no control plane")]), ("c", [])])
 async def test_without_a_quorum_an_outage_never_ends_and_nothing_moves(original, node, dips) -> None:
     witness = witness_of(original)
-    stage = SimpleNamespace(witness=witness, by_workload=lambda pods: {WEB: pod for pod in pods}, bugs=list)
+    stage = SimpleNamespace(witness=witness, by_workload=lambda pods: dict(zip([WEB], pods, strict=False)), bugs=list)
     played = await outage.play(stage, ControlPlane({node}, set()), node, [node])
     assert (played.wave.ends, played.wave.dips, played.moved) == (False, dips, {})
     assert [one.name for one in played.findings] == ["quorum-lost:etcd"]

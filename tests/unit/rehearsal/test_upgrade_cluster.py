@@ -1,6 +1,7 @@
 """The rehearsal of an upgrade checks releases, kubeadm's preflight, certificates and API versions."""
 
 import base64
+import copy
 import datetime
 import gzip
 import json
@@ -322,3 +323,28 @@ def test_a_kubelets_flag_decides_about_cgroup_v1_unless_the_kubelet_is_new_enoug
         saved.archives[name] = {"var/lib/kubelet/kubeadm-flags.env": f"KUBELET_KUBEADM_ARGS=--fail-cgroupv1={value}"}
     saved.info("cp1")["kubeletVersion"] = "v1.35.0"
     assert saved.findings("1.35.0")["unseen:cgroups"].cause.endswith("the cgroups of w1.")
+
+
+def test_what_only_resembles_an_obstacle_does_not_stop_an_upgrade(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path, "v1.34.3")
+    saved.objects["Node/cp1"]["status"]["conditions"] = [{"type": "Ready", "status": "True"}]
+    del saved.objects["Node/w1"]["metadata"]["annotations"]
+    saved.info("w2")["kernelVersion"] = "4.18.0"
+    saved.kubelet["failCgroupV1"] = False
+    namesake = copy.deepcopy(saved.objects["Pod/kube-scheduler-cp1"])
+    namesake["metadata"] |= {"namespace": "tenant", "uid": "1"}
+    namesake["spec"]["containers"][0]["command"].append("--unknown")
+    saved.objects["namesake"] = namesake
+    other = copy.deepcopy(saved.objects["Deployment/coredns"])
+    other["metadata"] |= {"name": "metrics", "labels": {}}
+    other["spec"]["template"]["spec"]["containers"][0]["image"] = "metrics:v9.9.9"
+    saved.add(other)
+    notes = {"unseen:certificates", "unseen:kubelet-files", "unseen:managed-fields"}
+    assert {name: one.severity for name, one in saved.findings("1.35.0").items()} == dict.fromkeys(notes, "note")
+
+
+def test_no_api_server_is_taken_back_to_an_older_release(tmp_path: Path) -> None:
+    saved = SavedCluster(tmp_path)
+    saved.container("Pod/kube-apiserver-cp1")["image"] = "registry.k8s.io/kube-apiserver:v1.34.1"
+    with pytest.raises(InputError, match="already runs v1.34.1"):
+        saved.rehearse("1.34.0")

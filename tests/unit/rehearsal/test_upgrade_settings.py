@@ -5,7 +5,11 @@ from pathlib import Path
 import pytest
 
 from harness.clusters.saved_cluster import SavedCluster, extra_args
+from kubette.api import releases
+from kubette.program_options.refusals import Start
 from kubette.rehearsal.findings import Severity
+from kubette.rehearsal.upgrade import refused
+from kubette.rehearsal.upgrade.starts import Planned
 from kubette.stdx import go_yaml
 
 FLAGS_FILE = "var/lib/kubelet/kubeadm-flags.env"
@@ -62,9 +66,9 @@ def test_a_feature_that_becomes_beta_may_need_another_api(tmp_path: Path) -> Non
 
 def test_a_pinned_etcd_must_take_the_flags_of_each_kubeadm(tmp_path: Path) -> None:
     found = SavedCluster(tmp_path, etcd={"imageTag": "3.5.24-0"}).findings("1.36.0")
-    refused = found["refused-setting:etcd/feature-gates/InitialCorruptCheck"]
-    assert refused.stage == "1.36"
-    assert "imageTag" in refused.change
+    finding = found["refused-setting:etcd/feature-gates/InitialCorruptCheck"]
+    assert finding.stage == "1.36"
+    assert "imageTag" in finding.change
 
 
 def test_each_kubelet_is_checked_with_the_flags_of_its_archive(tmp_path: Path) -> None:
@@ -316,3 +320,30 @@ def test_a_dump_without_daemon_sets_does_not_show_that_kube_proxy_was_deleted(tm
     assert saved.stages("1.31.0") == {"restored-addon:kube-proxy": "1.31"}  # Its ConfigMap is still there.
     saved.remove("DaemonSet/")
     assert saved.stages("1.31.0") == {}
+
+
+@pytest.mark.parametrize(
+    ("gate", "apis"),
+    [
+        ("MutatingAdmissionPolicy=false", "admissionregistration.k8s.io/v1alpha1=true"),
+        ("MutatingAdmissionPolicy=true", "admissionregistration.k8s.io/v1alpha1=false"),
+        ("MutatingAdmissionPolicy=true", "admissionregistration.k8s.io/v1=true"),
+        ("MutatingAdmissionPolicy=true", "admissionregistration.k8s.io/v1alpha1=true,api/all=true"),
+        ("MutatingAdmissionPolicy=true", "admissionregistration.k8s.io/v1alpha1=true,api/beta=true"),
+        ("ContainerStopSignals=true", "admissionregistration.k8s.io/v1alpha1=true"),
+    ],
+)
+def test_only_a_new_beta_feature_with_nothing_but_an_alpha_api_is_a_doubt(gate: str, apis: str) -> None:
+    start = Start("kube-apiserver", "v1.34.0", [f"--feature-gates={gate}", f"--runtime-config={apis}"])
+    assert list(refused.of_maturing_features(Planned(start, ""), releases.parse("1.34.0"))) == []
+
+
+def test_the_advice_names_the_setting_and_its_place() -> None:
+    gates = {"featureGates": {"AppArmor": True, "KMSv2": True}}
+    start = Start("kubelet", "v1.34.0", ["--cloud-config=/a"], gates, is_upstream=True)
+    found = refused.findings(Planned(start, "its flags", "its file", "w1"), releases.parse("1.34.0"))
+    assert {one.subject: one.change for one in found} == {
+        "kubelet/w1/cloud-config": "Remove or correct --cloud-config in its flags.",
+        "kubelet/featureGates/AppArmor": "Remove or correct AppArmor in featureGates in its file.",
+        "kubelet/featureGates/KMSv2": "Remove or correct KMSv2 in featureGates in its file.",
+    }
