@@ -6,7 +6,7 @@ every reader treats the same. Each field's writer is built when its message is f
 up in the table of messages.
 """
 
-import base64
+import binascii
 import functools
 import struct
 from collections.abc import Callable, Iterable
@@ -24,7 +24,9 @@ Writer = Callable[[Any], bytes]
 _VARINT = 0
 _FIXED64 = 1
 _SIZED = 2
-_CACHED_KEY_MAX = 320  # The name of a label or an annotation fits.
+_FIRST = varints.encode(1 << 3 | _SIZED)  # the tags of a map's key and value, among others
+_SECOND = varints.encode(2 << 3 | _SIZED)
+# The hot paths look small sizes up here, because a call would cost more than the rest of a field.
 _SIZES_END = 2048
 _SIZES = [varints.encode(size) for size in range(_SIZES_END)]
 # A workload's pods share these messages. Their containers and volumes differ, in the name of the token's volume.
@@ -51,10 +53,12 @@ def encode(obj: Object) -> bytes:
 
 def message(obj: Object) -> bytes:
     """Encode an object without its apiVersion and kind, as input for `envelope` or `list_of`."""
-    return _message(_message_of(obj["apiVersion"], obj["kind"]), obj)
+    return _writer_of_kind(obj["apiVersion"], obj["kind"])(obj)
 
 
-_message_of = functools.lru_cache(maxsize=256)(protobuf.message_of)
+@functools.lru_cache(maxsize=256)
+def _writer_of_kind(api_version: str, kind: str) -> Writer:
+    return _message(protobuf.message_of(api_version, kind), b"")
 
 
 def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
@@ -72,7 +76,7 @@ def list_of(api_version: str, kind: str, metadata: Object, items: Iterable[bytes
     numbers = {
         field[0]: number for number, field in protobuf.messages()[protobuf.message_of(api_version, kind)].items()
     }
-    parts = [_sized(numbers["metadata"], _message("meta/v1.ListMeta", metadata))]
+    parts = [_message("meta/v1.ListMeta", _tag(numbers["metadata"], _SIZED))(metadata)]
     tag = _tag(numbers["items"], _SIZED)
     for item in items:
         parts += (tag, varints.encode(len(item)), item)
@@ -96,28 +100,47 @@ def _tag(number: int, wire: int) -> bytes:
 
 
 def _sized(number: int, content: bytes) -> bytes:
-    return _tag(number, _SIZED) + varints.encode(len(content)) + content
+    return _tagged(_tag(number, _SIZED), content)
+
+
+def _tagged(tag: bytes, content: bytes) -> bytes:
+    size = len(content)
+    return tag + (_SIZES[size] if size < _SIZES_END else varints.encode(size)) + content
 
 
 def _integer(number: int, value: int) -> bytes:
     return _tag(number, _VARINT) + varints.encode(value)
 
 
-def _message(name: str, obj: Object) -> bytes:
-    strings, others, inlined = _writers(name)
-    parts: list[bytes] = []
-    for key, value in obj.items():
-        if value is None:
-            continue
-        if key in strings:  # Most fields are strings, so they are written without a call.
-            content = value.encode()
-            size = len(content)
-            parts += (strings[key], _SIZES[size] if size < _SIZES_END else varints.encode(size), content)
-        elif key in others:
-            parts.append(others[key](value))
-    for write in inlined:
-        parts.append(write(obj))
-    return b"".join(parts)
+def _message(name: str, tag: bytes) -> Writer:
+    """Return the writer of a message as a field with this tag, or of its content alone if the tag is empty."""
+    writers = None  # They are built at the first use, because a message may contain itself.
+
+    def write(obj: Object) -> bytes:
+        nonlocal writers
+        if writers is None:
+            writers = _writers(name)
+        strings, others, inlined = writers
+        parts: list[bytes] = []
+        for key, value in obj.items():
+            if value is None:
+                continue
+            if key in strings:  # Most fields are strings, so they are written without a call.
+                content = value.encode()
+                size = len(content)
+                parts += (strings[key], _SIZES[size] if size < _SIZES_END else varints.encode(size), content)
+            elif key in others:
+                parts.append(others[key](value))
+        if inlined:
+            for write_inlined in inlined:
+                parts.append(write_inlined(obj))
+        out = b"".join(parts)
+        if not tag:
+            return out
+        size = len(out)
+        return tag + (_SIZES[size] if size < _SIZES_END else varints.encode(size)) + out
+
+    return write
 
 
 @functools.cache
@@ -145,7 +168,7 @@ def _field(number: int, code: str, reference: str, flags: str) -> Writer:
     write = _map(number, reference) if code == "M" else _single(number, code, reference)
     if "r" in flags:
         write = _repeated(write)
-    return repeated_parts.cached(write) if reference in _OFTEN_THE_SAME else write
+    return repeated_parts.cached(write, pauses=True) if reference in _OFTEN_THE_SAME else write
 
 
 def _repeated(write: Writer) -> Writer:
@@ -155,42 +178,25 @@ def _repeated(write: Writer) -> Writer:
 def _map(number: int, reference: str) -> Writer:
     code, _, below = reference.partition(":")
     tag = _tag(number, _SIZED)
-    if code == "s":
-        return _map_of_strings(tag)
-    write_key = _single(1, "s", "")
+    content_of = _content(code, below)
     write_value = _single(2, code, below)
 
     def write(entries: Object) -> bytes:
         parts: list[bytes] = []
         for key, value in entries.items():
-            entry = write_key(key) + write_value(value)
-            parts += (tag, varints.encode(len(entry)), entry)
+            name = key.encode()
+            if content_of is None:
+                parts.append(_tagged(tag, _tagged(_FIRST, name) + write_value(value)))
+                continue
+            content = content_of(value)
+            size = len(name) + len(content) + 4
+            if size < 0x80:  # Most labels and quantities are so short that each of the three sizes is one byte.
+                parts += (tag, _SIZES[size], _FIRST, _SIZES[len(name)], name, _SECOND, _SIZES[len(content)], content)
+            else:
+                parts.append(_tagged(tag, _tagged(_FIRST, name) + _tagged(_SECOND, content)))
         return b"".join(parts)
 
     return write
-
-
-def _map_of_strings(tag: bytes) -> Writer:
-    """Return the writer of labels, annotations and the like. Their keys repeat from object to object."""
-
-    def write(entries: dict[str, str]) -> bytes:
-        parts: list[bytes] = []
-        for key, value in entries.items():
-            content = value.encode()
-            head = _cached_entry_head if len(key) <= _CACHED_KEY_MAX else _entry_head
-            parts += (head(tag, key, len(content)), content)
-        return b"".join(parts)
-
-    return write
-
-
-def _entry_head(tag: bytes, key: str, size: int) -> bytes:
-    """Return what an entry of a map has before the content of its value."""
-    head = _sized(1, key.encode()) + _tag(2, _SIZED) + varints.encode(size)
-    return tag + varints.encode(len(head) + size) + head
-
-
-_cached_entry_head = functools.lru_cache(maxsize=512)(_entry_head)
 
 
 def _single(number: int, code: str, reference: str) -> Writer:
@@ -201,13 +207,9 @@ def _single(number: int, code: str, reference: str) -> Writer:
         return lambda value: _tag(number, _FIXED64) + struct.pack("<d", value)
     tag = _tag(number, _SIZED)
     content_of = _content(code, reference)
-
-    def write(value: Any) -> bytes:
-        content = _message(reference, value) if content_of is None else content_of(value)
-        size = len(content)
-        return tag + (_SIZES[size] if size < _SIZES_END else varints.encode(size)) + content
-
-    return write
+    if content_of is None:
+        return _message(reference, tag)
+    return lambda value: _tagged(tag, content_of(value))
 
 
 def _content(code: str, reference: str) -> Writer | None:
@@ -215,7 +217,7 @@ def _content(code: str, reference: str) -> Writer | None:
     if code == "s":
         return str.encode
     if code == "y":
-        return base64.b64decode
+        return binascii.a2b_base64
     if protobuf.wraps_list(reference):
         _, _, (write_items,) = _writers(reference)
         return write_items
@@ -239,7 +241,7 @@ def _int_or_string(value: int | str) -> bytes:
 
 
 def _json(value: object) -> bytes:
-    return _sized(1, orjson.dumps(value))
+    return _tagged(_FIRST, orjson.dumps(value))
 
 
 def _raw_extension(value: object) -> bytes:
@@ -249,7 +251,7 @@ def _raw_extension(value: object) -> bytes:
 
 
 def _schema(number: int, schema: Object) -> bytes:
-    return _sized(number, _message(protobuf.JSON_SCHEMA, schema))
+    return _message(protobuf.JSON_SCHEMA, _tag(number, _SIZED))(schema)
 
 
 def _schema_or_bool(value: Object | bool) -> bytes:
@@ -266,7 +268,7 @@ _OWN_FORMS: dict[str, Writer] = {
     "meta/v1.Time": _time,
     "meta/v1.MicroTime": _micro_time,
     "meta/v1.FieldsV1": _json,
-    "resource.Quantity": lambda value: _sized(1, str(value).encode()),
+    "resource.Quantity": lambda value: _tagged(_FIRST, str(value).encode()),
     "intstr.IntOrString": _int_or_string,
     "runtime.RawExtension": _raw_extension,
     "apiextensions/v1.JSON": _json,

@@ -18,13 +18,26 @@ _Rule = TypeVar("_Rule", bound=Callable[..., Errors])
 # Each function's cache has these limits. A full cache starts again, and a larger part is not cached.
 _PARTS_MAX = 128
 _PART_BYTES_MAX = 4096
+# A cache that pauses is left out for so many calls after so many misses in a row.
+_PAUSE_CALLS = 256
+_MISSES_MAX = 16
 
 
-def cached(function: _Function) -> _Function:
-    """Cache a pure function. Its first argument is the part, and any others are positional and hashable."""
+def cached(function: _Function, *, pauses: bool = False) -> _Function:
+    """Cache a pure function. Its first argument is the part, and any others are positional and hashable.
+
+    With `pauses`, the cache is mostly left out while no part repeats. That suits a function so cheap that a miss adds
+    much to its time.
+    """
     results: dict[tuple[str, tuple[Hashable, ...]], object] = {}
+    misses = 0  # in a row; the calls of a pause count too
 
     def call(part: object, *more: Hashable) -> object:
+        nonlocal misses
+        if pauses:
+            misses = (misses + 1) % (_MISSES_MAX + _PAUSE_CALLS)
+            if misses > _MISSES_MAX:
+                return function(part, *more)
         try:
             text = orjson.dumps(part)
         except orjson.JSONEncodeError:
@@ -37,6 +50,8 @@ def cached(function: _Function) -> _Function:
             if len(results) >= _PARTS_MAX:
                 results.clear()
             result = results[key] = function(part, *more)
+        else:
+            misses = 0
         return result
 
     return cast(_Function, call)

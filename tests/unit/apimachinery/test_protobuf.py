@@ -131,6 +131,13 @@ def test_json_schemas_keep_their_either_or_fields(schema: dict[str, Any]) -> Non
     assert DECODER.decode(protobuf_encoding.encode(obj)) == obj
 
 
+@pytest.mark.parametrize("key", ["k", "é" * 30, "k" * 128])
+def test_the_entries_of_a_map_may_have_any_size(key: str) -> None:
+    for size in (*range(140), *range(1900, 2060), 20_000):
+        obj = {"apiVersion": "v1", "kind": "ConfigMap", "data": {key: "x" * size, "next": "é"}}
+        assert DECODER.decode(protobuf_encoding.encode(obj)) == obj
+
+
 def test_the_data_of_a_revision_is_spelt_as_go_spells_it() -> None:
     body = protobuf_encoding.encode(
         {"apiVersion": "apps/v1", "kind": "ControllerRevision", "data": {"b": "x && y", "a": ">"}}

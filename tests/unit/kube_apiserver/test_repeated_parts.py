@@ -47,6 +47,18 @@ def test_large_parts_are_not_kept_and_old_ones_are_forgotten() -> None:
     assert shown("small") is not first
 
 
+def test_a_cache_pauses_only_while_no_part_repeats() -> None:
+    shown = repeated_parts.cached(repr, pauses=True)
+    first = shown("common")
+    for number in range(100):
+        assert shown(number) == str(number)
+        assert shown("common") is first
+    for number in range(100, 120):
+        assert shown(number) == str(number)
+    assert shown("common") is not first
+    assert any(shown("common") is first for _ in range(1000))
+
+
 async def test_the_spec_of_replicas_is_validated_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     validated = []
     validate = pod_validation.pod_spec
