@@ -1,6 +1,5 @@
 """The one way a response leaves the server: headers, compression, and errors as `Status` objects."""
 
-import zlib
 from dataclasses import dataclass, field, replace
 
 import orjson
@@ -111,8 +110,9 @@ def response(
         and "gzip" in request.headers.get("Accept-Encoding", "")
         and "Content-Encoding" not in headers
     ):
-        packer = zlib.compressobj(GZIP_LEVEL, zlib.DEFLATED, 16 + zlib.MAX_WBITS)
-        out.body = packer.compress(body) + packer.flush()
+        from isal import isal_zlib  # It takes a fifth of zlib's time, and most servers never need it.
+
+        out.body = isal_zlib.compress(body, GZIP_LEVEL, wbits=16 + isal_zlib.MAX_WBITS)
         headers["Content-Encoding"] = "gzip"
         headers["Vary"] = "Accept-Encoding"
     return out
