@@ -26,6 +26,7 @@ from pathlib import Path
 
 import google_crc32c
 from google.protobuf.message import DecodeError
+from google.protobuf.unknown_fields import UnknownFieldSet
 
 from kubette.component_base import logs
 from kubette.etcd.storage import raft_codec
@@ -252,7 +253,7 @@ def _take(contents: Contents, record: Record, after_index: int, path: Path, offs
     elif record.type == STATE:
         state = HardStateMessage.FromString(record.data)
         # The checksum does not cover a record's type, so a corrupted type must be caught here.
-        if state.term < contents.hard_state.term or _has_unknown_fields(state):
+        if state.term < contents.hard_state.term or UnknownFieldSet(state):
             raise WalError(f"wal: record that is no hard state in {path}, offset {offset}")
         contents.hard_state = HardState(state.term, state.vote, state.commit)
     elif record.type == METADATA:
@@ -278,13 +279,7 @@ def _is_entry(message: EntryMessage) -> bool:
     the type of an ordinary entry, so a missing type proves nothing, unless it was a number that is no type.
     """
     has_position = message.HasField("Term") and message.HasField("Index")
-    return has_position and not _has_unknown_fields(message) and (not message.Type or message.HasField("Data"))
-
-
-def _has_unknown_fields(message: HardStateMessage | EntryMessage) -> bool:
-    size = message.ByteSize()
-    message.DiscardUnknownFields()  # type: ignore[attr-defined]
-    return message.ByteSize() != size
+    return has_position and not UnknownFieldSet(message) and (not message.Type or message.HasField("Data"))
 
 
 def snapshot_positions(directory: Path, disk: Disk = SYSTEM_DISK) -> list[tuple[int, int]]:
