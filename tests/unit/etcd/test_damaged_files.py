@@ -112,12 +112,12 @@ def used(path: Path) -> int:
     return len(path.read_bytes().rstrip(b"\0"))
 
 
-async def test_a_start_reads_each_segment_once(whole: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_start_reads_each_segment_and_the_database_once(whole: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     opened = []
     mapped = SYSTEM_DISK.mapped
     monkeypatch.setattr(SYSTEM_DISK, "mapped", lambda path: opened.append(path) or mapped(path))
     assert (await boot(whole)).node.snapshot_index == 20
-    assert opened == wal.segments(whole / "member/wal")
+    assert opened == [*wal.segments(whole / "member/wal"), whole / "member/snap/db"]
 
 
 async def test_a_damaged_segment_is_refused_although_a_snapshot_covers_it(whole: Path) -> None:

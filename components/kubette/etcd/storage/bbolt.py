@@ -13,6 +13,7 @@ data, which bbolt clears when it writes there.
 """
 
 import io
+import mmap
 import os
 import struct
 from collections.abc import Iterable, Iterator, Mapping
@@ -257,9 +258,9 @@ def write(file: BinaryIO, buckets: Buckets) -> int:
 
 
 class Database:
-    """A database read into memory. Raises BboltError on anything that cannot be right."""
+    """A database that is read or mapped into memory. Raises BboltError on anything that cannot be right."""
 
-    def __init__(self, content: bytes) -> None:
+    def __init__(self, content: bytes | mmap.mmap) -> None:
         self._content = content
         # `size` covers all pages, but not any data after them.
         transaction, self._page_bytes, self._root, self.size = self._meta()
@@ -301,10 +302,9 @@ class Database:
         crcs = content[start : start + 4 * count]
         if len(crcs) != 4 * count or google_crc32c.value(crcs) != crc:
             raise BboltError(f"bbolt: crc mismatch at offset {body}")
-        view = memoryview(content)
         for run, expected in enumerate(struct.unpack(f"<{count}I", crcs)):
             first = (2 + run * _RUN_PAGES) * PAGE_BYTES
-            if google_crc32c.value(bytes(view[first : min(first + _RUN_PAGES * PAGE_BYTES, at)])) != expected:
+            if google_crc32c.value(content[first : min(first + _RUN_PAGES * PAGE_BYTES, at)]) != expected:
                 raise BboltError(f"bbolt: crc mismatch in the pages from offset {first} on")
 
     def _check_page_sum(self, meta_start: int) -> None:
@@ -373,7 +373,7 @@ class Database:
                 raise BboltError(f"bbolt: page at {start} has type {flags:#x}")
 
 
-def _page(content: bytes, start: int) -> tuple[int, int]:
+def _page(content: bytes | mmap.mmap, start: int) -> tuple[int, int]:
     """Return the flags and element count of the page at `start`, after checking that its elements are complete."""
     if start + _PAGE.size > len(content):
         raise BboltError(f"bbolt: invalid page at {start}")
@@ -383,7 +383,7 @@ def _page(content: bytes, start: int) -> tuple[int, int]:
     return flags, count
 
 
-def _leaf(content: bytes, start: int, flags: int, count: int) -> list[tuple[int, bytes, bytes]]:
+def _leaf(content: bytes | mmap.mmap, start: int, flags: int, count: int) -> list[tuple[int, bytes, bytes]]:
     """Return the elements of a leaf page."""
     if not flags & LEAF:
         raise BboltError(f"bbolt: page at {start} has type {flags:#x}")

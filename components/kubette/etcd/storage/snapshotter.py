@@ -228,7 +228,8 @@ def load_database(path: Path, state: State, disk: Disk = SYSTEM_DISK) -> ConfSta
     Raises SnapshotError.
     """
     try:
-        return _fill(bbolt.Database(disk.read(path)), state)
+        with disk.mapped(path) as content:
+            return _fill(bbolt.Database(content), state)
     except (bbolt.BboltError, ValueError, struct.error, DecodeError) as error:
         raise SnapshotError(f"snap: cannot read {path}: {error}") from error
 
