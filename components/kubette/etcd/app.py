@@ -5,7 +5,7 @@ import contextlib
 import gc
 import ssl
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -95,7 +95,8 @@ async def _serve(config: Config, version: str, disk: PinnedDisk, database: Datab
     peer_server = tls_contexts.server_context(config.peer_tls)
     peer_client = tls_contexts.client_context(config.peer_tls)
     announcements.starting(config, version)
-    booted = await bootstrap.open_member(config, peer_client, version, disk, database)
+    with _uncollected():
+        booted = await bootstrap.open_member(config, peer_client, version, disk, database)
     announcements.started(booted.member_id, booted.cluster_id, booted.node.committed, not booted.fresh)
     limits = Limits(
         max_request_bytes=config.max_request_bytes,
@@ -166,6 +167,18 @@ async def _serve(config: Config, version: str, disk: PinnedDisk, database: Datab
                         await uninterrupted(server.snapshots.flush())
                     raft.close()
                 raise
+
+
+@contextlib.contextmanager
+def _uncollected() -> Iterator[None]:
+    """Hide what the block creates from the garbage collector, which would walk a large index many times in vain."""
+    gc.collect()  # Otherwise the garbage of the imports would stay for good.
+    gc.disable()
+    try:
+        yield
+        gc.freeze()
+    finally:
+        gc.enable()
 
 
 class _Port:

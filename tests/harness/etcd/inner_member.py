@@ -85,7 +85,8 @@ async def members(directory: Path, count: int) -> AsyncIterator[list[Member]]:
     """Yield members that have not started. They leave the process's settings alone, and are stopped at the end."""
     hash_password = passwords.hash_password
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(app, "gc", SimpleNamespace(collect=lambda: None, freeze=lambda: None))
+        collector = dict.fromkeys(("collect", "disable", "enable", "freeze"), lambda: None)
+        patch.setattr(app, "gc", SimpleNamespace(**collector))
         patch.setattr(app, "THREAD_SWITCH_S", sys.getswitchinterval())
         patch.setattr(housekeeping, "HOUSEKEEPING_S", 0.03)
         patch.setattr(wal, "SEGMENT_BYTES", 1 << 18)

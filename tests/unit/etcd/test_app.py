@@ -1,5 +1,7 @@
 """The wiring: what ends the process is said as what it is, and who asks is asked anew with each request."""
 
+import gc
+import weakref
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -36,6 +38,22 @@ async def test_what_the_disk_failed_at_is_said(error: Exception, said: str) -> N
     with pytest.raises(StartupError) as caught:
         await app._drive(SimpleNamespace(run=run))  # type: ignore[arg-type]
     assert str(caught.value) == said
+
+
+def test_the_collector_skips_what_was_loaded_but_not_the_garbage_before_or_after_it() -> None:
+    class Cycle:
+        def __init__(self) -> None:
+            self.itself = self
+
+    before = weakref.ref(Cycle())
+    with app._uncollected():
+        loaded = Cycle()
+        assert not gc.isenabled()
+    assert gc.isenabled()
+    after = weakref.ref(Cycle())
+    gc.collect()
+    assert (before(), after()) == (None, None)
+    assert not any(each is loaded for each in gc.get_objects())
 
 
 async def test_nobody_inherits_who_made_the_request_before(tmp_path: Path) -> None:
