@@ -4,12 +4,16 @@ The servers take turns within one run, and the figures are medians. All are star
 release. One client process sends the requests over TLS and HTTP/1.1. As in a default cluster, the audit log is on, and
 the client is subject to RBAC and to priority and fairness.
 
+The objects of the rates are alike, as replicas are. Our server encodes their common parts once, so the first list in
+Protobuf is also measured with objects that all differ.
+
 At the end, client-go repeats the requests for pods over HTTP/2 and with Protobuf, if Go can build its program.
 """
 
 import asyncio
 import contextlib
 import itertools
+import random
 import statistics
 import subprocess
 import tempfile
@@ -84,6 +88,31 @@ KINDS = (
     ),
     Kind("custom", "/apis/example.com/v1/namespaces/bench/widgets", _WIDGET, is_custom=True),
 )
+
+
+def _varied(kind: Kind, name: str) -> Object:
+    """Return a ConfigMap or a pod whose keys and values are its own. They depend only on the name."""
+    chance = random.Random(name)
+
+    def word(letters_max: int = 12) -> str:
+        return "".join(chance.choices("abcdefghijklmnopqrstuvwxyz", k=chance.randint(3, letters_max)))
+
+    def pairs(letters_max: int = 12) -> dict[str, str]:
+        return {word(): word(letters_max) for _ in range(chance.randint(1, 4))}
+
+    def container(number: int) -> Object:
+        return {
+            "name": f"{word()}-{number}",
+            "image": word(),
+            "env": [{"name": key, "value": value} for key, value in pairs().items()],
+            "ports": [{"containerPort": chance.randint(1024, 9999)}],
+            "resources": {"requests": {"cpu": f"{chance.randint(1, 900)}m", "memory": f"{chance.randint(1, 900)}Mi"}},
+        }
+
+    metadata = {"name": name, "labels": pairs()}
+    if "data" in kind.sample:
+        return {"metadata": metadata, "data": pairs(400)}
+    return {"metadata": metadata, "spec": {"containers": [container(each) for each in range(chance.randint(1, 2))]}}
 
 
 def audit_flags(directory: Path) -> list[str]:
@@ -180,8 +209,10 @@ class Measurement:
             return answer.ok
 
     async def prepare(self) -> None:
-        await self._ask("POST", "/api/v1/namespaces", {"metadata": {"name": "bench"}})
-        await self._ask("POST", "/api/v1/namespaces/bench/serviceaccounts", {"metadata": {"name": "default"}})
+        for namespace in ("bench", "varied"):
+            await self._ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
+            account = {"metadata": {"name": "default"}}
+            await self._ask("POST", f"/api/v1/namespaces/{namespace}/serviceaccounts", account)
         # An older checkout can list CRDs, but cannot create them.
         self.has_custom_kinds = b'"create"' in await self._ask("GET", DEFINITIONS.rpartition("/")[0])
         if self.has_custom_kinds:
@@ -257,6 +288,21 @@ class Measurement:
                 # Our server caches what it has encoded, which the median would hide.
                 if accept == PROTOBUF and not turn:
                     self.figures[Row(f"{named}, the first", "ms")].append(took_ms)
+
+    async def first_varied_list(self, kind: Kind) -> None:
+        path = kind.path.replace("/bench/", "/varied/")
+        count = self._sizes.rounds * self._sizes.requests
+        left = (_varied(kind, f"o-{number}") for number in range(count))
+
+        async def client() -> None:
+            for each in left:
+                await self._ask("POST", path, each)
+
+        await asyncio.gather(*(client() for _ in range(CLIENTS)))
+        began = time.monotonic()
+        await self._ask("GET", path, accept=PROTOBUF)
+        row = Row(f"{kind.title}: list of {count:,} that all differ, Protobuf, the first", "ms")
+        self.figures[row].append((time.monotonic() - began) * 1000)
 
     async def watches(self, kind: Kind, turn: int) -> None:
         """Measure the time from sending a patch until a watcher gets its event."""
@@ -335,6 +381,9 @@ async def _measured(
                 await each.large_definition(turn)
         for each in servers.values():
             each.memory()
+        for kind, each in itertools.product(KINDS, servers.values()):
+            if not kind.is_custom:
+                await each.first_varied_list(kind)
         # These rows come last, so that the others are the same with and without Go.
         if go_client is not None:
             for turn, each in turns:

@@ -2,6 +2,10 @@
 
 Both are started with the same flags, on plain HTTP, on the same disk, and only one is under load at a time.
 The client is `grpc_load`.
+
+Two ratios vary much from run to run, so their rows have more rounds. The real etcd spreads its puts over the cores and
+ours does not, so that ratio depends on how much of a second core is free. After a restart, the real etcd waits for a
+random part of its election timeout.
 """
 
 import contextlib
@@ -46,13 +50,13 @@ class Sizes:
     parallel: int = 10_000
     ranged: int = 10_000
     watched: int = 100  # in each round
-    watch_rounds: int = 15
+    noisy_rounds: int = 15
     kilobytes: int = 100_000
     idle_s: float = 20.0
 
 
 QUICK = Sizes(
-    rounds=1, sequential=50, parallel=1000, ranged=1000, watched=20, watch_rounds=1, kilobytes=1000, idle_s=0.3
+    rounds=1, sequential=50, parallel=1000, ranged=1000, watched=20, noisy_rounds=1, kilobytes=1000, idle_s=0.3
 )
 MANY = 1_000_000
 
@@ -330,7 +334,7 @@ def _measure_single_members(measured: Collection[Measurement], sizes: Sizes) -> 
             rows["put"](0)  # This warm-up is not counted.
             sides.append((each, rows))
         for row in sides[0][1]:
-            rounds = sizes.watch_rounds if row.startswith("watch") else sizes.rounds
+            rounds = sizes.noisy_rounds if row in ("puts", "watch", "watch_apart") else sizes.rounds
             _in_turns(row, rounds, [(each, rows[row]) for each, rows in sides])
 
 
@@ -342,7 +346,8 @@ def _measure_full_members(measured: Collection[Measurement], sizes: Sizes) -> No
             (member,) = stack.enter_context(cluster(each.program, 1))
             grpc_load.load([member.url], PUT, put_messages(b"/kilobyte/", b"x" * 1024), sizes.kilobytes, 2, 100)
             sides.append((each, member))
-        _in_turns("restart", sizes.rounds, [(each, lambda _, one=member: one.restart()) for each, member in sides])
+        restarts = [(each, lambda _, one=member: one.restart()) for each, member in sides]
+        _in_turns("restart", sizes.noisy_rounds, restarts)
         for each, member in sides:
             each.figures["resident"] = member.resident_mb
 

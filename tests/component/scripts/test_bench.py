@@ -109,6 +109,7 @@ def test_bench_apiserver_prints_ours_beside_the_real_one(tmp_path: Path) -> None
         "ConfigMaps: patch",
         "pods: create",
         "pods: list of 10, Protobuf",
+        "pods: list of 10 that all differ",
         "custom: get",
         "custom: 3 watchers",
         "CRD of",
