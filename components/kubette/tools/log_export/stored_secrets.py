@@ -64,7 +64,8 @@ def _content(disk: Disk, path: str) -> bytes:
             return b""
         with disk.path(path).open("rb") as file:
             written = list(holes.extents(file.fileno(), 0, os.fstat(file.fileno()).st_size))
-            return os.pread(file.fileno(), written[-1].stop, 0) if written else b""
+            os.lseek(file.fileno(), 0, os.SEEK_SET)  # One `os.pread` would stop at 2 GB.
+            return file.read(written[-1].stop) if written else b""
     except OSError:
         return b""
 
