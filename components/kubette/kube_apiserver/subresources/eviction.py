@@ -116,7 +116,7 @@ async def _spend(call: Call, budget: k8s.PodDisruptionBudget, pod: k8s.Pod, dry_
     async def change(pdb: Object) -> Object | Remove:
         current = pdb.setdefault("status", {})
         name = meta.name(pdb)
-        if not is_ready(pod) and drains.frees_unready(pdb):
+        if not is_ready(pod) and drains.frees_unready(cast(k8s.PodDisruptionBudget, pdb)):
             return pdb
         if current.get("observedGeneration", 0) < meta.generation(pdb):
             unsynced = status.eviction_blocked(name, "is still being processed by the server.")
