@@ -19,7 +19,7 @@ import pytest
 
 from harness.checks import host_leftovers, log_check
 from harness.clusters import doctor_visits
-from harness.documents.documentation import ROOT, Step, blocks, documents, mentioned, steps, untyped
+from harness.documents.documentation import Step, documents, steps
 from harness.documents.shell import BASH, COLD_BUILD_TIMEOUT_S, ZSH, Shell, leaving_no_cluster, path_before_installation
 from harness.processes.eventually import eventually
 from harness.session import go_tools, judges, rotation
@@ -201,34 +201,3 @@ def test_a_command_that_hangs_fails_its_test_and_leaves_no_cluster(directory: Pa
         with pytest.raises(pytest.fail.Exception, match="did not end within 1 s: kubectl get nodes --watch"):
             shell.type(Step("kubectl get nodes --watch --context=kubette"))
     eventually(lambda: host_leftovers.of(directory / "home"), lambda left: left == [])
-
-
-def test_no_command_hides_in_a_block_that_is_not_typed() -> None:
-    for document in documents():
-        for language, text in blocks(document):
-            typed = [line for line in text.splitlines() if re.match(r"(\$ |kubette |kubectl |scripts/|etcdctl )", line)]
-            assert language == "console" or not typed, f"{document}: {typed}"
-
-
-def test_every_command_in_a_sentence_or_a_table_is_typed_in_some_block() -> None:
-    typed = [step.command for document in documents() for step in steps(document)]
-    assert not {
-        f"{document}: {form}"
-        for document in documents()
-        for usage in mentioned(document)
-        for form in untyped(usage, typed)
-    }
-
-
-def test_the_contents_say_what_every_page_is_for() -> None:
-    contents = (ROOT / "docs/README.md").read_text()
-    links = re.findall(r"^- \[[^]]+\]\(([^)]+)\): \w.*\.$", contents, re.MULTILINE)
-    listed = [os.path.normpath(f"docs/{link}") for link in links]
-    assert sorted([*listed, "README.md", "docs/README.md"]) == documents()
-
-
-def test_what_documents_name_is_there() -> None:
-    for document in documents():
-        text = (ROOT / document).read_text()
-        for path in re.findall(r"`((?:scripts|systemd|manifests|tests|components)/[\w./-]+)[` ]", text):
-            assert (ROOT / path).exists(), f"{document}: {path}"

@@ -14,7 +14,7 @@ import itertools
 import re
 import shlex
 import subprocess
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -113,11 +113,18 @@ def forms(usage: str) -> Iterator[list[str]]:
         yield [re.sub(r"(?<=[/=])[A-Z]+$", "", word) for word in chosen]
 
 
-def untyped(usage: str, typed: Iterable[str]) -> list[str]:
-    """The forms of a usage line that no command among `typed` has: the program, then the other words in that order."""
-    lines = [_words(part) for command in typed for part in re.split(r"&&|\|\||[;|(]| -- |sh -c ['\"]", command)]
-    if any("$(" in command and "--print-join-command" in command for command in typed):
-        lines.append(["kubeadm", "join"])  # what that prints is typed
+def typed_lines(commands: Iterable[str]) -> list[list[str]]:
+    """Return the words of each program that these commands start."""
+    lines = []
+    for command in commands:
+        lines += map(_words, re.split(r"&&|\|\||[;|(]| -- |sh -c ['\"]", command))
+        if "$(" in command and "--print-join-command" in command:
+            lines.append(["kubeadm", "join"])  # what that prints is typed
+    return lines
+
+
+def untyped(usage: str, lines: Collection[list[str]]) -> list[str]:
+    """The forms of a usage line that none of the `lines` has: the program, then the other words in that order."""
     commands = usage.split(" | ")  # a pipe; without spaces it is a choice
     return [
         " ".join(form)

@@ -1,10 +1,22 @@
-"""What a document shows is looked for in what was printed."""
+"""How a document's commands and output are read, and the rules for documents that need no cluster."""
 
+import os
 import re
 
 import pytest
 
-from harness.documents.documentation import Step, blocks, documents, missing_line, steps, steps_of_block
+from harness.documents.documentation import (
+    ROOT,
+    Step,
+    blocks,
+    documents,
+    mentioned,
+    missing_line,
+    steps,
+    steps_of_block,
+    typed_lines,
+    untyped,
+)
 
 
 @pytest.mark.parametrize(
@@ -53,3 +65,35 @@ def test_every_command_on_the_host_can_be_pasted_on_a_mac() -> None:
             unquoted = re.sub(r"""'[^']*'|"[^"]*\"""", "text", line)
             for pattern, reason in NOT_ON_A_MAC.items():
                 assert not re.search(pattern, unquoted), f"{document}: {line}: {reason}"
+
+
+def test_no_command_hides_in_a_block_that_is_not_typed() -> None:
+    for document in documents():
+        for language, text in blocks(document):
+            typed = [line for line in text.splitlines() if re.match(r"(\$ |kubette |kubectl |scripts/|etcdctl )", line)]
+            assert language == "console" or not typed, f"{document}: {typed}"
+
+
+def test_every_command_in_a_sentence_or_a_table_is_typed_in_some_block() -> None:
+    typed = typed_lines(step.command for document in documents() for step in steps(document))
+    assert not {
+        f"{document}: {form}"
+        for document in documents()
+        if document != "docs/figures.md"  # The benchmarks type what it names.
+        for usage in mentioned(document)
+        for form in untyped(usage, typed)
+    }
+
+
+def test_the_contents_say_what_every_page_is_for() -> None:
+    contents = (ROOT / "docs/README.md").read_text()
+    links = re.findall(r"^- \[[^]]+\]\(([^)]+)\): \w.*\.$", contents, re.MULTILINE)
+    listed = [os.path.normpath(f"docs/{link}") for link in links]
+    assert sorted([*listed, "README.md", "docs/README.md"]) == documents()
+
+
+def test_what_documents_name_is_there() -> None:
+    for document in documents():
+        text = (ROOT / document).read_text()
+        for path in re.findall(r"`((?:scripts|systemd|manifests|tests|components)/[\w./-]+)[` ]", text):
+            assert (ROOT / path).exists(), f"{document}: {path}"
