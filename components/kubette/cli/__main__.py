@@ -83,6 +83,7 @@ _GROUPS = {
 COMMANDS = {name: text for group in _GROUPS.values() for name, text in group.items()}
 _BOOTING = ("up", "fork", "rollback")
 _CREATING = ("up", "temporary")
+# These import aiohttp whenever they run. A missing or needless entry costs only time.
 _CALLING_THE_API = ("addon", "at", "audit", "checkpoint", "doctor", "export", "report", "trace", "ui", "why")
 
 
