@@ -2,6 +2,7 @@
 
 import ast
 import graphlib
+import pkgutil
 import re
 import tomllib
 from collections.abc import Iterator
@@ -353,6 +354,25 @@ def test_a_purge_knows_every_entry_of_a_clusters_directory() -> None:
     assert names - known == set(), (
         "list the name in machines/host/cluster_contents.py, or a purge leaves it behind as one of the user's files"
     )
+
+
+def imports_in_strings(path: Path) -> Iterator[str]:
+    """Yield what a file's programs for `python -c` import from kubette. No linter reads those."""
+    for node in ast.walk(ast.parse(path.read_text())):
+        if isinstance(node, ast.Constant) and isinstance(node.value, str):
+            for package, names in re.findall(r"\bfrom (kubette[\w.]*) import (\w+(?:, \w+)*)", node.value):
+                yield from (f"{package}.{name}" for name in names.split(", "))
+
+
+def test_programs_in_strings_import_what_exists() -> None:
+    missing = []
+    for path in (*TESTS, *(ROOT / "scripts").rglob("*.py")):
+        for name in imports_in_strings(path):
+            try:
+                pkgutil.resolve_name(name)
+            except AttributeError:
+                missing.append(f"{relative(path)}: {name}")
+    assert missing == []
 
 
 def test_every_script_and_document_that_is_named_exists() -> None:

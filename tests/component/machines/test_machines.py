@@ -33,8 +33,8 @@ def launched(cluster_dir: layout.Layout) -> None:
     their gRPC threads' locks.
     """
     program = (
-        "import sys; sys.path.insert(0, sys.argv[2]); from pathlib import Path; from kubette.machines "
-        "import launch, layout;"
+        "import sys; sys.path.insert(0, sys.argv[2]); from pathlib import Path;"
+        "from kubette.machines import layout; from kubette.machines.supervision import launch;"
         "place = layout.Layout(Path(sys.argv[1])); launch.start(place, place.load(), None, "
         "init='harness.nodes.placeholder_init:main')"
     )
@@ -77,7 +77,9 @@ def switch(cluster_dir: layout.Layout, method: str, machine: str) -> dict[str, o
 
 
 def enter(cluster_dir: layout.Layout, machine: str, *command: str) -> subprocess.Popen[str]:
-    program = "import sys; from kubette.machines import enter; sys.exit(enter.run(int(sys.argv[1]), sys.argv[2:]))"
+    program = (
+        "import sys; from kubette.machines.isolation import enter; sys.exit(enter.run(int(sys.argv[1]), sys.argv[2:]))"
+    )
     return subprocess.Popen(
         [sys.executable, "-c", program, str(pid_of(cluster_dir, machine)), *command],
         stdout=subprocess.PIPE,
@@ -124,7 +126,7 @@ def test_our_programs_come_before_the_host_s(cluster_dir: layout.Layout) -> None
         code, path = ssh(cluster_dir, "node01", f"readlink -f $(command -v {program})")
         assert code == 0
         assert Path(path).parent in (Path("/usr/bin"), Path("/usr/sbin"), Path(sys.executable).parent)
-        assert program == "kubectl" or ssh(cluster_dir, "node01", f"grep -c 'from kubette' {path}") == (0, "1")
+        assert program == "kubectl" or ssh(cluster_dir, "node01", f"grep -q 'from kubette' {path}") == (0, "")
     # A machine's kubette is only the client of the exercises, and not the host's command.
     assert "kubette.machines.commands.lab" in ssh(cluster_dir, "node01", "cat $(command -v kubette)")[1]
 
