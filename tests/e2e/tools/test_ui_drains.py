@@ -182,6 +182,15 @@ def test_a_copy_offers_no_exercise(page):
     expect(region(page, "Details").get_by_role("button")).to_have_count(0)
 
 
+def test_a_restore_ends_a_drain(page, copy, tmp_path):
+    copy("backup", str(tmp_path / "before.db"))
+    drain(page, "held")
+    expect(command(page, "held")).to_contain_text("will retry")
+    copy("restore", str(tmp_path / "before.db"), "--yes")
+    expect(command(page, "held").locator(".badge")).to_contain_text('stopped by "kubette restore')
+    assert not copy.kubectl.json("get", "node", "held")["spec"].get("unschedulable")
+
+
 def test_down_ends_a_drain(window, copy):
     drain(window, "held")
     expect(command(window, "held")).to_contain_text("will retry")
