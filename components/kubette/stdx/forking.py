@@ -7,6 +7,7 @@
 - The event loop: It shares the parent's epoll instance, and must never return into that loop. `start` ensures this.
   A child that runs a loop of its own calls `forget_event_loop` first.
 - Threads: It has only the one that forked. The locks of the others stay locked, so the parent should have no others.
+- Garbage: It never collects the parent's, because a finalizer could wait forever for one of those threads.
 - Randomness: `os.urandom` has no state, and Python seeds `random` again, but not a `random.Random` of ours. OpenSSL
   needs help across PID namespaces, which `machines/supervision/fresh_randomness.py` gives through
   `require_before_forks`.
@@ -36,6 +37,8 @@ def fork() -> int:
     try:
         try:
             pid = os.fork()  # noqa: TID251
+            if pid == 0:
+                gc.freeze()
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     except KeyboardInterrupt:

@@ -75,3 +75,25 @@ def test_a_child_that_cannot_seed_openssl_ends_before_its_work() -> None:
 def test_processes_with_the_same_id_draw_different_numbers() -> None:
     numbers = run(CONTAINERS).stdout.split()
     assert len(set(numbers)) == len(numbers) == 9
+
+
+GARBAGE = """
+import gc
+
+class Channel:
+    def __del__(self):
+        print("closed in the", "parent" if os.getpid() == parent else "child", flush=True)
+
+parent = os.getpid()
+gc.disable()
+channel = Channel()
+channel.itself = channel
+del channel
+forking.wait(forking.start(gc.collect))
+gc.collect()
+"""
+
+
+def test_a_child_does_not_finalize_its_parents_garbage() -> None:
+    done = subprocess.run([sys.executable, "-c", PRELUDE + GARBAGE], capture_output=True, text=True, check=True)
+    assert done.stdout == "closed in the parent\n"
