@@ -94,6 +94,9 @@ UNUSABLE_POOL_REFUSES_ITS_NODE = Change(38)  # Before, a request for all devices
 CAPACITY_NAMES_ARE_QUALIFIED = Change(38)  # A name means the same with the driver's domain and without it.
 SELECTOR_ERROR_HAS_DETAILS = Change(37)  # It names the device, and suggests optional chaining for a missing key.
 
+# This is a change of all components that record events.
+LIMITS_EVENTS_BY_TYPE = Change(32)  # An object's normal events no longer crowd out its warnings.
+
 # These are changes of the kubelet.
 HASHES_NAME_AND_IMAGE = Change(31)  # A container's hash has other contents, so this upgrade restarts every container.
 # A pod with strict supplemental groups is refused if the runtime lacks them.

@@ -1,18 +1,20 @@
-"""Pure: drops, aggregates or deduplicates events before they are sent (client-go's record package).
+"""Pure: combines, counts and drops events before they are sent (client-go's record package).
 
-The three stages use upstream's numbers. A token bucket per source and object allows a burst of 25, and then one event
-in five minutes. Ten different messages with one reason within ten minutes become one "(combined from similar events)".
-A repeated event increases the earlier one's count.
+The three stages have upstream's order and numbers. Ten different messages with one reason within ten minutes become one
+"(combined from similar events)". A repeated event increases the earlier one's count. A token bucket per source and
+object then allows a burst of 25, and after that one event in five minutes, whose count includes the dropped ones.
 """
 
 from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
-from kubette.apimachinery import k8s, timestamps
+from kubette.api import changes
+from kubette.apimachinery import k8s
 from kubette.stdx import derived
 from kubette.stdx.token_bucket import TokenBucket
 
 V = TypeVar("V")
+_Key = tuple[str, ...]
 
 CACHE_ENTRIES = 4096
 SPAM_BURST = 25
@@ -26,22 +28,19 @@ class _Recent(Generic[V]):
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
-        self._entries = derived.Dict[tuple[str, ...], V]()
+        self._entries = derived.Dict[_Key, V]()
 
-    def get(self, key: tuple[str, ...]) -> V | None:
+    def get(self, key: _Key) -> V | None:
         found = self._entries.get(key)
         if found is not None:
             self._entries.move_to_end(key)
         return found
 
-    def put(self, key: tuple[str, ...], value: V) -> None:
+    def put(self, key: _Key, value: V) -> None:
         self._entries[key] = value
         self._entries.move_to_end(key)
         if len(self._entries) > self._limit:
             self._entries.popitem(last=False)
-
-    def drop(self, key: tuple[str, ...]) -> None:
-        self._entries.pop(key, None)
 
 
 @dataclass(slots=True)
@@ -51,60 +50,33 @@ class _Similar:
 
 
 @dataclass(slots=True)
-class _Sent:
+class _Seen:
     name: str
     count: int
     first_timestamp: str
 
 
-@dataclass(frozen=True, slots=True)
-class Decision:
-    """Create `event`, or (when `patch` is set) patch the existing event of that name. `key` is for `forget`."""
-
-    event: k8s.Event
-    patch: k8s.Event | None
-    key: tuple[str, ...]
-
-
 class Correlator:
-    """Remembers the events that were sent, and decides how to send each new core/v1 Event."""
+    """Remembers the core/v1 Events that a component of one minor release has recorded."""
 
-    def __init__(self, entries: int = CACHE_ENTRIES) -> None:
-        self._buckets: _Recent[TokenBucket] = _Recent(entries)
-        self._similar: _Recent[_Similar] = _Recent(entries)
-        self._sent: _Recent[_Sent] = _Recent(entries)
+    def __init__(self, minor: int) -> None:
+        self._limits_each_type = changes.LIMITS_EVENTS_BY_TYPE.is_in(minor)
+        self._similar: _Recent[_Similar] = _Recent(CACHE_ENTRIES)
+        self._seen: _Recent[_Seen] = _Recent(CACHE_ENTRIES)
+        self._buckets: _Recent[TokenBucket] = _Recent(CACHE_ENTRIES)
 
-    def correlate(self, event: k8s.Event, now: float) -> Decision | None:
-        """Decide how to send an event at the wall time `now`. Return None if it is spam."""
-        if self._is_spam(event, now):
-            return None
-        event, key = self._aggregate(event, now)
-        sent = self._sent.get(key)
-        if sent is None:
-            self._sent.put(key, _Sent(event["metadata"]["name"], 1, event["firstTimestamp"]))
-            return Decision(event, None, key)
-        sent.count += 1
-        event = {
-            **event,
-            "metadata": {**event["metadata"], "name": sent.name},
-            "count": sent.count,
-            "firstTimestamp": sent.first_timestamp,
-        }
-        patch: k8s.Event = {"count": sent.count, "lastTimestamp": event["lastTimestamp"], "message": event["message"]}
-        return Decision(event, patch, key)
+    def correlate(self, event: k8s.Event, now: float) -> k8s.Event | None:
+        """Return what to send for an event at the wall time `now`, or None if it is spam.
 
-    def forget(self, key: tuple[str, ...]) -> None:
-        """Start counting anew, because the server no longer has the event."""
-        self._sent.drop(key)
+        A result with a count above 1 has the name of the first occurrence, which it updates.
+        """
+        subject = _subject(event)
+        event, key = self._aggregate(subject, event, now)
+        event = self._count(key, event)
+        return None if self._is_spam(subject, event, now) else event
 
-    def _is_spam(self, event: k8s.Event, now: float) -> bool:
-        key = (*_source(event), *_involved(event))
-        bucket = self._buckets.get(key) or TokenBucket(1 / SPAM_REFILL_S, SPAM_BURST, now)
-        self._buckets.put(key, bucket)
-        return not bucket.accepts(now)
-
-    def _aggregate(self, event: k8s.Event, now: float) -> tuple[k8s.Event, tuple[str, ...]]:
-        group = (*_source(event), *_involved(event), event["type"], event["reason"])
+    def _aggregate(self, subject: _Key, event: k8s.Event, now: float) -> tuple[k8s.Event, _Key]:
+        group = (*subject, event["type"], event["reason"])
         similar = self._similar.get(group)
         if similar is None or now - similar.last_at > AGGREGATE_INTERVAL_S:
             similar = _Similar()
@@ -112,24 +84,33 @@ class Correlator:
         similar.last_at = now
         self._similar.put(group, similar)
         if len(similar.messages) < AGGREGATE_MESSAGES:
-            return event, (*group, event["message"])
-        if len(similar.messages) > AGGREGATE_MESSAGES:
-            similar.messages.discard(min(similar.messages - {event["message"]}))
-        stamp = timestamps.format_time(now)
-        combined: k8s.Event = {
+            return event, (*group, event["involvedObject"].get("fieldPath", ""), event["message"])
+        similar.messages.remove(min(similar.messages))  # Upstream removes one at random.
+        return {**event, "message": f"(combined from similar events): {event['message']}"}, group
+
+    def _count(self, key: _Key, event: k8s.Event) -> k8s.Event:
+        seen = self._seen.get(key)
+        if seen is None:
+            self._seen.put(key, _Seen(event["metadata"]["name"], 1, event["firstTimestamp"]))
+            return event
+        seen.count += 1
+        return {
             **event,
-            "message": f"(combined from similar events): {event['message']}",
-            "firstTimestamp": stamp,
-            "lastTimestamp": stamp,
+            "metadata": {**event["metadata"], "name": seen.name},
+            "count": seen.count,
+            "firstTimestamp": seen.first_timestamp,
         }
-        return combined, group
+
+    def _is_spam(self, subject: _Key, event: k8s.Event, now: float) -> bool:
+        key = (*subject, event["type"]) if self._limits_each_type else subject
+        bucket = self._buckets.get(key) or TokenBucket(1 / SPAM_REFILL_S, SPAM_BURST, now)
+        self._buckets.put(key, bucket)
+        return not bucket.accepts(now)
 
 
-def _source(event: k8s.Event) -> tuple[str, str]:
+def _subject(event: k8s.Event) -> _Key:
+    """Return who speaks about which object. All containers of a pod are one subject."""
     source = event.get("source") or {}
-    return source.get("component", ""), source.get("host", "")
-
-
-def _involved(event: k8s.Event) -> tuple[str, ...]:
     involved = event["involvedObject"]
-    return tuple(str(involved.get(f, "")) for f in ("kind", "namespace", "name", "uid", "apiVersion", "fieldPath"))
+    about = (str(involved.get(name, "")) for name in ("kind", "namespace", "name", "uid", "apiVersion"))
+    return (source.get("component", ""), source.get("host", ""), *about)

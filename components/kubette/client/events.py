@@ -16,7 +16,7 @@ from kubette.client import resources
 from kubette.client.event_correlator import Correlator
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.client.transport import TransportError
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.stdx import derived, polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
@@ -112,7 +112,7 @@ class Recorder(_Sender[k8s.Event]):
         super().__init__(client)
         self._source: k8s.EventSource = {"component": component, "host": host} if host else {"component": component}
         self._clock = clock
-        self._correlator = Correlator()
+        self._correlator = Correlator(version.minor())
 
     def event(
         self,
@@ -135,7 +135,7 @@ class Recorder(_Sender[k8s.Event]):
         }
         if annotations:
             metadata["annotations"] = annotations
-        self._put(
+        self._record(
             {
                 "apiVersion": "v1",
                 "kind": "Event",
@@ -153,34 +153,22 @@ class Recorder(_Sender[k8s.Event]):
             }
         )
 
+    def _record(self, event: k8s.Event) -> None:
+        correlated = self._correlator.correlate(event, self._clock.wall())
+        if correlated is not None:
+            self._put(correlated)
+
     async def _send(self, event: k8s.Event) -> None:
-        decision = self._correlator.correlate(event, self._clock.wall())
-        if decision is None:
-            return
-        event = decision.event
         namespace = event["metadata"]["namespace"]
-        if decision.patch is not None:
+        if event["count"] > 1:
+            patch = {"count": event["count"], "lastTimestamp": event["lastTimestamp"], "message": event["message"]}
             try:
-                name = event["metadata"]["name"]
-                await self._client.patch(resources.EVENTS, namespace, name, decision.patch, PatchType.STRATEGIC)
+                await self._client.patch(resources.EVENTS, namespace, meta.name(event), patch, PatchType.STRATEGIC)
                 return
             except status.ApiError as error:
-                if not status.is_not_found(error):
+                if not status.is_not_found(error):  # The first occurrence has expired, or was never sent.
                     raise
-                # The event has expired after its hour, so start again under a new name.
-                self._correlator.forget(decision.key)
-                involved = event["involvedObject"]
-                event = {
-                    **event,
-                    "count": 1,
-                    "metadata": {**event["metadata"], "name": event_name(involved.get("name", ""), self._clock.wall())},
-                }
-        try:
-            await self._client.create(resources.EVENTS, namespace, event)
-        except FAILURES:
-            # There is no event to patch, so the next repetition must create it.
-            self._correlator.forget(decision.key)
-            raise
+        await self._client.create(resources.EVENTS, namespace, event)
 
 
 class CaveatRecorder(Recorder):
@@ -202,6 +190,9 @@ class CaveatRecorder(Recorder):
         if len(self._recorded) > _CAVEATS_REMEMBERED:
             self._recorded.popitem(last=False)
         self.event(obj, WARNING, caveats.Reason(reason).value, message, field_path=field_path)
+
+    def _record(self, event: k8s.Event) -> None:
+        self._put(event)
 
     async def _send(self, event: k8s.Event) -> None:
         name = _caveat_name(event["involvedObject"], event["reason"])
