@@ -357,8 +357,10 @@ def test_a_purge_knows_every_entry_of_a_clusters_directory() -> None:
 
 
 def imports_in_strings(path: Path) -> Iterator[str]:
-    """Yield what a file's programs for `python -c` import from kubette. No linter reads those."""
-    for node in ast.walk(ast.parse(path.read_text())):
+    """Yield the names of kubette that a file gives to `python -m` or `python -c`. No linter reads those."""
+    text = path.read_text()
+    yield from re.findall(r"""-m(?:", "| )(kubette[\w.]*\w)(?![\w.{])""", text)
+    for node in ast.walk(ast.parse(text)):
         if isinstance(node, ast.Constant) and isinstance(node.value, str):
             for package, names in re.findall(r"\bfrom (kubette[\w.]*) import (\w+(?:, \w+)*)", node.value):
                 yield from (f"{package}.{name}" for name in names.split(", "))
@@ -372,29 +374,6 @@ def test_programs_in_strings_import_what_exists() -> None:
                 pkgutil.resolve_name(name)
             except AttributeError:
                 missing.append(f"{relative(path)}: {name}")
-    assert missing == []
-
-
-def test_every_script_and_document_that_is_named_exists() -> None:
-    """Commands and files in the documents, as `scripts/x`, `tests/…`, `components/…`: a document that names what is
-    gone lies.
-    """
-    documents = [
-        *ROOT.glob("*.md"),
-        *(ROOT / "scripts").glob("*.md"),
-        *(ROOT / "tests").glob("*.md"),
-        *(ROOT / "manifests").glob("*.md"),
-        *(ROOT / "systemd").glob("*.md"),
-    ]
-    assert documents
-    missing = [
-        f"{document.relative_to(ROOT)}: {name}"
-        for document in documents
-        for name in re.findall(
-            r"(?<![\w/.~])((?:scripts|tests|components|manifests|systemd|\.ci)/[\w./-]*\w)", document.read_text()
-        )
-        if not (ROOT / name).exists()
-    ]
     assert missing == []
 
 

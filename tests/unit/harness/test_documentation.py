@@ -95,5 +95,5 @@ def test_the_contents_say_what_every_page_is_for() -> None:
 def test_what_documents_name_is_there() -> None:
     for document in documents():
         text = (ROOT / document).read_text()
-        for path in re.findall(r"`((?:scripts|systemd|manifests|tests|components)/[\w./-]+)[` ]", text):
+        for path in re.findall(r"(?<![\w/.~])((?:scripts|systemd|manifests|tests|components|\.ci)/[\w./-]*\w)", text):
             assert (ROOT / path).exists(), f"{document}: {path}"
