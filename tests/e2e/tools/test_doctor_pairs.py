@@ -30,6 +30,7 @@ from kubette.stdx import polling
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.needs("openssl", "curl"), pytest.mark.timeout(1200)]
 
 PAIRS = 8
+DRAWS_MAX = 4  # for each of them
 REMEDIES_MAX = 5
 SETTLING_S = 75.0  # A node is NotReady after 50 seconds.
 RECOVERY_S = 120.0
@@ -60,22 +61,10 @@ CHANGE = re.compile(r"\b(?:correct|move|replace|restore|remove|delete) (/[\w./-]
 Files = dict[tuple[str, str], bytes]  # by machine and path
 
 
-def pair(number: int) -> list[Breakage]:
+def pairs(number: int) -> list[list[Breakage]]:
     chance = random.Random(f"{rotation.seed()} {number}")
     usable = [each for each in breakages.every() if each.style == "kubeadm"]
-    while not can_be_applied(chosen := draw(chance, usable)):
-        pass
-    return chosen
-
-
-def can_be_applied(chosen: list[Breakage]) -> bool:
-    names = {each.name for each in chosen}
-    if "kubelet-eviction-signal" in names:  # It edits a line that this cluster's kubelets do not have.
-        return False
-    # Only a kubelet that still runs can be paused.
-    return "fault-unhealed" not in names or not any(
-        each.target in ("kubelet", "containerd") for each in chosen if each.name != "fault-unhealed"
-    )
+    return [draw(chance, usable) for _ in range(DRAWS_MAX)]
 
 
 def draw(chance: random.Random, usable: list[Breakage]) -> list[Breakage]:
@@ -165,30 +154,49 @@ def next_cure(findings: Findings, typed: list[tuple[str, str]]) -> tuple[str, st
     return next((cure for cure in cures if cure not in typed), None)
 
 
-@pytest.mark.parametrize("number", range(PAIRS))
-def test_the_advice_for_two_breakages_harms_nothing_that_is_sound(cluster: Cluster, number: int) -> None:
-    chosen = pair(number)
-    print("The breakages are", " and ".join(each.name for each in chosen))
+def make_sound(cluster: Cluster) -> None:
     if not cluster.is_running():
         cluster.run("up", timeout_s=UP_TIMEOUT_S)
     cluster("rollback", "sound", "--reboot", timeout_s=UP_TIMEOUT_S)
     doctor_visits.wait_healthy(cluster)
-    healthy = files(cluster)
-    with log_check.no_faults_in(cluster.home):
-        patients.apply(cluster, chosen[0])
-        if chosen[0].target in CONTROL_PLANE:
+
+
+def break_twice(cluster: Cluster, first: Breakage, second: Breakage) -> bool:
+    """Return whether both could be applied. The first may have removed the file that the second edits, for instance."""
+    print(f"The breakages are {first.name} and {second.name}.")
+    try:
+        patients.apply(cluster, first)
+        if first.target in CONTROL_PLANE:
             settled(cluster)  # Otherwise the next one could keep it from taking effect until a remedy is typed.
-        patients.apply(cluster, chosen[1])
-        sound = untouched(healthy, files(cluster))
-        typed: list[tuple[str, str]] = []
-        for _ in range(REMEDIES_MAX):
-            findings, passing = settled(cluster)
-            assert blamed_in_words(findings) & sound.keys() == set()
-            if not (cure := next_cure(findings, typed)):
-                break
-            # kubette's own commands wait for a healthy cluster, which the other breakage may prevent.
-            with contextlib.suppress(subprocess.CalledProcessError):
-                patients.type_on(cluster, *cure)
-            typed.append(cure)
-            wait_for_checks(cluster, passing)
-            assert dict(sound.items() - files(cluster).items()).keys() == set()
+        patients.apply(cluster, second)
+    except (AssertionError, subprocess.CalledProcessError) as error:
+        print("They cannot be applied:", str(error).splitlines()[-1])
+        return False
+    return True
+
+
+def follow_the_advice(cluster: Cluster, sound: Files) -> None:
+    typed: list[tuple[str, str]] = []
+    for _ in range(REMEDIES_MAX):
+        findings, passing = settled(cluster)
+        assert blamed_in_words(findings) & sound.keys() == set()
+        if not (cure := next_cure(findings, typed)):
+            break
+        # kubette's own commands wait for a healthy cluster, which the other breakage may prevent.
+        with contextlib.suppress(subprocess.CalledProcessError):
+            patients.type_on(cluster, *cure)
+        typed.append(cure)
+        wait_for_checks(cluster, passing)
+        assert dict(sound.items() - files(cluster).items()).keys() == set()
+
+
+@pytest.mark.parametrize("number", range(PAIRS))
+def test_the_advice_for_two_breakages_harms_nothing_that_is_sound(cluster: Cluster, number: int) -> None:
+    for first, second in pairs(number):
+        make_sound(cluster)
+        healthy = files(cluster)
+        with log_check.no_faults_in(cluster.home):
+            if break_twice(cluster, first, second):
+                follow_the_advice(cluster, untouched(healthy, files(cluster)))
+                return
+    pytest.fail("none of the pairs could be applied")
