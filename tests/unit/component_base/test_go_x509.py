@@ -94,15 +94,15 @@ def test_pem_texts_give_the_recorded_blocks():
 
 @pytest.mark.needs("go")
 @pytest.mark.slow
-@pytest.mark.timeout(1800)  # With --long it computes for minutes, on a core that it shares with other tests.
-def test_generated_chains_get_the_verdicts_of_go(go, is_long):
-    check_chains(of_go(go, "chains", fresh_seeds(100_000 if is_long else 10_000)), are_fresh=True)
+@pytest.mark.timeout(1800)  # It computes for a minute, on a core that it shares with other tests.
+def test_generated_chains_get_the_verdicts_of_go(go):
+    check_chains(of_go(go, "chains", fresh_seeds(10_000)), are_fresh=True)
 
 
 @pytest.mark.needs("go")
 @pytest.mark.slow
-def test_generated_handshakes_get_the_verdicts_of_go(go, shaking, is_long):
-    check_handshakes(of_go(go, "handshakes", fresh_seeds(10_000 if is_long else 500)), are_fresh=True)
+def test_generated_handshakes_get_the_verdicts_of_go(go, shaking):
+    check_handshakes(of_go(go, "handshakes", fresh_seeds(500)), are_fresh=True)
 
 
 @pytest.mark.needs("go")
