@@ -86,7 +86,7 @@ class Correlator:
         if len(similar.messages) < AGGREGATE_MESSAGES:
             return event, (*group, event["involvedObject"].get("fieldPath", ""), event["message"])
         similar.messages.remove(min(similar.messages))  # Upstream removes one at random.
-        return {**event, "message": f"(combined from similar events): {event['message']}"}, group
+        return _combined(event), group
 
     def _count(self, key: _Key, event: k8s.Event) -> k8s.Event:
         seen = self._seen.get(key)
@@ -106,6 +106,16 @@ class Correlator:
         bucket = self._buckets.get(key) or TokenBucket(1 / SPAM_REFILL_S, SPAM_BURST, now)
         self._buckets.put(key, bucket)
         return not bucket.accepts(now)
+
+
+def _combined(event: k8s.Event) -> k8s.Event:
+    """Return the event that stands for this one and similar ones. As upstream's, it has no annotations or reporter."""
+    combined = event.copy()
+    combined["metadata"] = {"name": event["metadata"]["name"], "namespace": event["metadata"]["namespace"]}
+    combined["message"] = f"(combined from similar events): {event['message']}"
+    combined.pop("reportingComponent", None)
+    combined.pop("reportingInstance", None)
+    return combined
 
 
 def _subject(event: k8s.Event) -> _Key:

@@ -46,6 +46,15 @@ def test_ten_different_messages_of_one_reason_become_one_event_for_all_container
     ]
 
 
+def test_a_combined_event_has_no_annotations_and_no_reporter() -> None:
+    correlator = Correlator(MINOR)
+    plain = [event(f"m{number}") | {"reportingComponent": "kubelet", "reportingInstance": "a"} for number in range(10)]
+    recorded = [one | {"metadata": one["metadata"] | {"annotations": {"a": "b"}}} for one in plain]
+    *_, ninth, combined = [correlator.correlate(one, 0.0) for one in recorded]
+    assert ninth == recorded[8]
+    assert combined == event("(combined from similar events): m9")
+
+
 def test_one_object_cannot_flood_and_others_are_not_hurt_by_it() -> None:
     correlator = Correlator(MINOR)
     sent = [correlator.correlate(event("a", container=f"c{number % 3}"), 0.0) for number in range(SPAM_BURST + 5)]
