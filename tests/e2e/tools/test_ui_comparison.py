@@ -179,7 +179,7 @@ class Walk:
         truth = self.settled().claims(self.drained, node)
         pairs = {name: (said.get(name), truth.get(name)) for name in said | truth}
         found = {name: (ours, theirs) for name, (ours, theirs) in pairs.items() if ours != theirs}
-        return found and found | {"problems": self.page.locator(".problems li").all_inner_texts()}
+        return found and found | {"said": self.page.locator(".verdict p, .problems li").all_inner_texts()}
 
 
 @pytest.mark.batch
