@@ -14,7 +14,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring import metrics
 from kubette.kube_controller_manager import startup
 from kubette.kube_controller_manager.context import Context
-from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens
+from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens, create_accounts
 from kubette.program_options.kube_controller_manager import checks, controllers
 from kubette.program_options.kube_controller_manager.options import Options
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -24,6 +24,7 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 USER_AGENT = "kube-controller-manager"
+_TRUST_BUNDLE_PUBLISHER = "kube-apiserver-serving-clustertrustbundle-publisher-controller"
 
 
 class Runnable(Protocol):
@@ -57,14 +58,19 @@ async def run_controllers(
 ) -> None:
     """Start all controllers side by side on shared informers, until cancelled or one of them fails."""
     async with contextlib.AsyncExitStack() as stack:
-        client_of = await _clients(stack, options, client)
+        by_account: dict[str, Client] = {}
+        client_of = await _clients(stack, options, client, by_account)
         async with Scope() as scope:
             start(Context(options, client, InformerFactory(client), client_of, scope, registry, features), chosen)
+            if by_account:
+                scope.start(create_accounts(client, by_account), "service accounts")
             await scope.wait()
 
 
 def start(context: Context, chosen: Sequence[controllers.Entry]) -> None:
     """Start the controllers and their informers in the context's scope."""
+    if not context.root_ca():  # A ClusterTrustBundle cannot be empty.
+        chosen = [entry for entry in chosen if entry.name != _TRUST_BUNDLE_PUBLISHER]
     runnables = [(entry, _maker(entry)(context)) for entry in chosen]
     context.informers.start(context.scope)
     for entry, runnable in runnables:
@@ -78,8 +84,13 @@ def _maker(entry: controllers.Entry) -> Callable[[Context], Runnable]:
     return maker
 
 
-async def _clients(stack: contextlib.AsyncExitStack, options: Options, client: Client) -> Callable[[str], Client]:
-    """Return a function that gives each controller its service account's client, or else the process's own."""
+async def _clients(
+    stack: contextlib.AsyncExitStack, options: Options, client: Client, made: dict[str, Client]
+) -> Callable[[str], Client]:
+    """Return a function that gives each controller its service account's client, or else the process's own.
+
+    The function adds each account and its client to `made`.
+    """
     if not options.use_service_account_credentials:
         return lambda account: client
     # Leave out our client certificate, because it would take precedence over the token.
@@ -87,7 +98,6 @@ async def _clients(stack: contextlib.AsyncExitStack, options: Options, client: C
         client.config, cert_file="", key_file="", cert_data="", key_data="", token="", token_file=""
     )
     shared = await stack.enter_async_context(Client(bare, USER_AGENT, field_manager="kube-controller-manager"))
-    made: dict[str, Client] = {}
 
     def client_of(account: str) -> Client:
         if account not in made:

@@ -18,6 +18,7 @@ from kubette.component_base.monitoring import metrics
 from kubette.component_base.monitoring.queue_metrics import QueueMetrics
 from kubette.kube_controller_manager.served_kinds import ServedKinds
 from kubette.program_options.kube_controller_manager.options import Options
+from kubette.stdx import input_files
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 from kubette.stdx.tasks import Scope
@@ -46,6 +47,14 @@ class Context:
             self._served_kinds = ServedKinds(self.root)
             self.scope.start(self._served_kinds.run(), "served kinds")
         return self._served_kinds
+
+    def root_ca(self) -> bytes:
+        """Return the CAs with which pods verify the API server. Without the flag, they are those in the kubeconfig.
+
+        As upstream, a kubeconfig that only names a file gives none.
+        """
+        path = self.options.root_ca_file
+        return input_files.read(path) if path else self.root.config.ca_data.encode()
 
     def informer(
         self, resource: Resource[Kind], indexers: dict[str, IndexFunction[Kind]] | None = None, **selection: Any

@@ -1,19 +1,26 @@
-"""Gets and renews the token of a controller's service account in kube-system, by TokenRequest.
+"""Creates the controllers' service accounts in kube-system, and gets and renews their tokens by TokenRequest.
 
 This is upstream's dynamic client builder, which --use-service-account-credentials enables.
 """
 
 import asyncio
+from collections.abc import Collection
 
-from kubette.apimachinery import k8s, status
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
-from kubette.client.rest import Client
+from kubette.client.rest import FAILURES, Client
+from kubette.component_base import logs
+from kubette.stdx import polling
+from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
 
 NAMESPACE = "kube-system"
 EXPIRATION_S = 3600
 RENEW_AFTER = 0.8  # as a fraction of the token's lifetime
+_CREATE_RETRIES = Backoff(base_s=0.5, cap_s=30.0)
+
+log = logs.logger(__name__)
 
 
 class ServiceAccountTokens:
@@ -31,7 +38,7 @@ class ServiceAccountTokens:
         self._token = ""
 
     async def token(self) -> str:
-        """Return a token that is good for a while; the first call makes the account if need be."""
+        """Return a token that is good for a while. A missing account is created first."""
         if not self._token or self._clock.monotonic() >= self._renew_at:
             async with self._asking:
                 if not self._token or self._clock.monotonic() >= self._renew_at:
@@ -49,7 +56,7 @@ class ServiceAccountTokens:
         except status.ApiError as error:
             if not status.is_not_found(error):
                 raise
-            await self._ensure_account()
+            await _create_account(self._root, self._account)
             answer = await self._request(body)
         self._token = answer["status"]["token"]
         life_s = float(get_in(answer, "spec", "expirationSeconds") or EXPIRATION_S)
@@ -64,19 +71,38 @@ class ServiceAccountTokens:
             subresource="token",
         )
 
-    async def _ensure_account(self) -> None:
-        """Create the account, and its namespace when a new cluster's has not been made yet."""
-        try:
-            await self._create(resources.SERVICEACCOUNTS, NAMESPACE, self._account)
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
-            await self._create(resources.NAMESPACES, "", NAMESPACE)
-            await self._create(resources.SERVICEACCOUNTS, NAMESPACE, self._account)
 
-    async def _create(self, resource: resources.Resource, namespace: str, name: str) -> None:
+async def create_accounts(root: Client, accounts: Collection[str]) -> None:
+    """Create those accounts that are missing, and try until they exist.
+
+    An account that came only with its first token could be younger than a checkpoint. A rollback would then remove it,
+    and the controller's next request would be refused.
+    """
+    async for _ in polling.Attempts(pause=_CREATE_RETRIES):
         try:
-            await self._root.create(resource, namespace, {"metadata": {"name": name}})
-        except status.ApiError as error:
-            if not status.is_already_exists(error):
-                raise
+            existing, _version = await root.list_all(resources.SERVICEACCOUNTS, NAMESPACE, metadata_only=True)
+            for account in sorted(set(accounts).difference(map(meta.name, existing))):
+                await _create_account(root, account)
+        except FAILURES as error:
+            log.warning("get or create service account failed", err=error)
+        else:
+            return
+
+
+async def _create_account(root: Client, account: str) -> None:
+    """Create the account, and its namespace when a new cluster's has not been made yet."""
+    try:
+        await _create(root, resources.SERVICEACCOUNTS, NAMESPACE, account)
+    except status.ApiError as error:
+        if not status.is_not_found(error):
+            raise
+        await _create(root, resources.NAMESPACES, "", NAMESPACE)
+        await _create(root, resources.SERVICEACCOUNTS, NAMESPACE, account)
+
+
+async def _create(root: Client, resource: resources.Resource, namespace: str, name: str) -> None:
+    try:
+        await root.create(resource, namespace, {"metadata": {"name": name}})
+    except status.ApiError as error:
+        if not status.is_already_exists(error):
+            raise

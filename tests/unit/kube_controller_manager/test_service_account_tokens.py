@@ -2,10 +2,12 @@
 
 from types import SimpleNamespace
 from typing import Any
+from unittest import mock
 
 from kubette.apimachinery import status
 from kubette.client.resources import Resource
-from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens
+from kubette.client.transport import TransportError
+from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens, create_accounts
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 
@@ -49,3 +51,11 @@ async def test_a_token_is_renewed_after_four_fifths_of_its_life_or_when_it_is_re
     tokens.invalidate()
     await tokens.token()
     assert server.requests == 3
+
+
+async def test_only_the_missing_accounts_are_created_although_the_first_list_fails() -> None:
+    server = Server("kube-system")
+    listed = ([{"metadata": {"name": "ttl-controller"}}], "1")
+    server.list_all = mock.AsyncMock(side_effect=[TransportError("refused", definite=True), listed])
+    await create_accounts(server, ["job-controller", "ttl-controller", "node-controller"])
+    assert server.existing == {"kube-system", "job-controller", "node-controller"}

@@ -1,6 +1,4 @@
-"""Publishes --root-ca-file into every namespace and repairs it when someone changes it."""
-
-from pathlib import Path
+"""Publishes the root CA into every namespace and repairs it when someone changes it."""
 
 from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
@@ -19,7 +17,7 @@ DESCRIPTION = (
 class RootCAPublisher(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("root-ca-cert-publisher")
-        self._ca = Path(context.options.root_ca_file).read_text()
+        self._ca = context.root_ca().decode(errors="replace")
         self._namespaces = context.informer(resources.NAMESPACES)
         self._config_maps = context.informer(resources.CONFIGMAPS, field_selector=f"metadata.name={NAME}")
         self._controller = context.controller(

@@ -1,7 +1,6 @@
-"""Publishes --root-ca-file as the only ClusterTrustBundle of its signer (upstream's clustertrustbundlepublisher)."""
+"""Publishes the root CA as the only ClusterTrustBundle of its signer (upstream's clustertrustbundlepublisher)."""
 
 import hashlib
-from pathlib import Path
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
@@ -14,7 +13,7 @@ SIGNER = "kubernetes.io/kube-apiserver-serving"
 class TrustBundlePublisher(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("kube-apiserver-serving-clustertrustbundle-publisher")
-        self._ca = Path(context.options.root_ca_file).read_text()
+        self._ca = context.root_ca().decode(errors="replace")
         self._bundles = context.informer(resources.CLUSTERTRUSTBUNDLES, field_selector=f"spec.signerName={SIGNER}")
         self._controller = context.controller(
             "ca_cert_publisher_cluster_trust_bundles", self.reconcile, (self._bundles,)

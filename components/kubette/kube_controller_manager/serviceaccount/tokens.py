@@ -76,7 +76,7 @@ class TokensController(QueueController):
         # As upstream, this controller alone uses the process's own identity. It needs the Secrets of every namespace.
         self._client = context.root
         self._signer = Signer(options.service_account_private_key_file)
-        self._ca = input_files.read(options.root_ca_file) if options.root_ca_file else b""
+        self._ca = context.root_ca()
         self._accounts = context.informer(resources.SERVICEACCOUNTS)
         self._secrets = context.informer(resources.SECRETS, field_selector=f"type={TYPE}")
         self._controller = context.controller(

@@ -30,9 +30,6 @@ def validate(options: Options, minor: int) -> list[controllers.Entry]:
         chosen = [e for e in chosen if e.name != signing_files.CONTROLLER]
     if not options.service_account_private_key_file:
         chosen = [e for e in chosen if e.name != "serviceaccount-token-controller"]
-    if not options.root_ca_file:
-        chosen = [e for e in chosen if e.name != "root-ca-certificate-publisher-controller"]
-        chosen = [e for e in chosen if e.name != "kube-apiserver-serving-clustertrustbundle-publisher-controller"]
     if not options.allocate_node_cidrs:
         chosen = [e for e in chosen if e.name != "node-ipam-controller"]
     _at_least_one(options, [name for name in dir(Options) if "concurrent_" in name])

@@ -45,7 +45,8 @@ class Options(ElectedOptions):
         "Changes nothing in kubette, where no cloud resources are named after the cluster. kubeadm passes it.",
     )
     root_ca_file: str = option.string(
-        help="The CA with which pods verify the API server. Every namespace gets it as the ConfigMap kube-root-ca.crt."
+        help="The CA with which pods verify the API server. Every namespace gets it as the ConfigMap kube-root-ca.crt. "
+        "The default is the CA that the kubeconfig embeds."
     )
     service_account_private_key_file: str = option.string(
         help="The key that signs the long-lived tokens in Secrets. The API server needs its public half."

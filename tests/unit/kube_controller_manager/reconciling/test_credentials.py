@@ -153,6 +153,13 @@ def test_a_namespace_gets_its_account_and_the_ca_and_gets_them_back(plane, ca):
     assert plane.writes == []
 
 
+def test_without_any_ca_the_config_map_is_empty_and_no_bundle_is_tried(plane):
+    plane.start("root-ca-cert-publisher", "kube-apiserver-serving-clustertrustbundle-publisher-controller")
+    plane.create("ns")
+    assert plane.get("cm", "web/kube-root-ca.crt")["data"] == {"ca.crt": ""}
+    assert "clustertrustbundles" not in str(plane.writes)
+
+
 def test_a_token_secret_is_filled_and_repaired_and_goes_with_its_account(plane, ca):
     plane.start("serviceaccount-token", f"--root-ca-file={ca}", f"--service-account-private-key-file={ca}.key")
     for name, more in [("web", {}), ("stale", {"kubernetes.io/service-account.uid": "1"})]:
@@ -218,13 +225,7 @@ def test_flags_and_their_files_decide_which_controllers_start(ca):
         f"--root-ca-file={ca}",
         f"--service-account-private-key-file={ca}.key",
     ]
-    assert started(*flags) - usual == {
-        "csrsigning",
-        "nodeipam",
-        "serviceaccount-token",
-        "root-ca-cert-publisher",
-        "kube-apiserver-serving-clustertrustbundle-publisher-controller",
-    }
+    assert started(*flags) - usual == {"csrsigning", "nodeipam", "serviceaccount-token"}
     for *wrong, message in [
         ("--controllers=none", "not in the list"),
         (f"--tls-cert-file={ca}", "must be given"),
