@@ -36,6 +36,8 @@ ONE_TRY_ONLY = (
     "kubeadm-upgrade",
     "oidc-login",
 )
+# The solution of these makes a less important pod wait, and the doctor rightly reports that.
+LEFT_BY_SOLUTION = {"outage-grafana": "pod-unschedulable", "priority": "pod-unschedulable"}
 
 
 def _runs_in(one: Exercise, style: str) -> bool:
@@ -139,7 +141,8 @@ def test_an_exercise_is_solved_and_reset_without_harm(mine: Cluster, style: str,
     assert f"{name}: done ({len(one.checks)} of {len(one.checks)})" in solved
     assert " ".join(one.explanation.split()) in " ".join(solved.split())
     if not is_memorised:  # The wrong answer may have left objects that the doctor rightly reports.
-        doctor_visits.wait_for(mine, doctor_visits.has_no_error)
+        left = LEFT_BY_SOLUTION.get(name)
+        doctor_visits.wait_for(mine, lambda found: doctor_visits.has_no_error([f for f in found if f["id"] != left]))
 
     assert f"rollback lab-work-{name}" in lab(mine, "reset", name)
     assert "nothing to reset" in lab(mine, "reset", name)
