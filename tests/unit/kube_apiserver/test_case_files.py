@@ -67,6 +67,11 @@ def test_a_long_response_is_read_back_as_it_was_written(tmp_path):
     assert rewritten(example(tmp_path), response).rows[0].upstream == response
 
 
+def test_only_the_names_of_extensions_are_written_out():
+    written = "{x-list-type: set, token: eyJh.eyJi.x-Q3z}"
+    assert notation.value_of(written) == {"x-kubernetes-list-type": "set", "token": "eyJh.eyJi.x-Q3z"}
+
+
 def test_each_difference_has_a_reason_and_each_reason_a_case():
     used = set()
     for file in all_files():

@@ -17,7 +17,10 @@ LINE_LENGTH_MAX = 120
 LINE_BREAK = "↵"
 _CONTINUED = " " * 8
 _DIFFERS = "kubette differs: "
-_SHORT_EXTENSION = re.compile(r"x-(?<![\w-]x-)(?!kubernetes-)")
+# The names are listed because rows also hold random text: one token in 4,096 has a signature that begins with `x-`.
+_SHORT_EXTENSION = re.compile(
+    r"x-(?=embedded-resource|int-or-string|list-map-keys|list-type|map-type|preserve-unknown-fields|validations)"
+)
 _BREAKABLE = re.compile(rf"(?<=[^ |{LINE_BREAK}]) (?=[^ ])|(?<=[^ |]\|)(?=[^ |])")
 
 
@@ -127,7 +130,7 @@ def expanded(text: str) -> str:
 
 
 def value_of(text: str) -> Any:
-    """Read the YAML of a row. `x-` stands for `x-kubernetes-` at the beginning of a word."""
+    """Read the YAML of a row. `x-` stands for `x-kubernetes-` in the name of a schema's extension."""
     return yaml.load(_SHORT_EXTENSION.sub("x-kubernetes-", expanded(text)) or "{}", yaml.CSafeLoader)
 
 
