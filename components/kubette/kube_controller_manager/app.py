@@ -1,6 +1,5 @@
 """Wires the process: the secure port, leader election, and while leading every chosen controller."""
 
-import contextlib
 import dataclasses
 import importlib
 from collections.abc import Callable, Sequence
@@ -14,11 +13,9 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring import metrics
 from kubette.kube_controller_manager import startup
 from kubette.kube_controller_manager.context import Context
-from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens, create_accounts
+from kubette.kube_controller_manager.service_account_tokens import AccountClients, create_accounts
 from kubette.program_options.kube_controller_manager import checks, controllers
 from kubette.program_options.kube_controller_manager.options import Options
-from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -57,13 +54,16 @@ async def run_controllers(
     features: FeatureGates,
 ) -> None:
     """Start all controllers side by side on shared informers, until cancelled or one of them fails."""
-    async with contextlib.AsyncExitStack() as stack:
-        by_account: dict[str, Client] = {}
-        client_of = await _clients(stack, options, client, by_account)
+    informers = InformerFactory(client)
+    if options.use_service_account_credentials:
+        async with _without_credentials(client) as bare, Scope() as scope:
+            clients = AccountClients(client, bare)
+            start(Context(options, client, informers, clients.of, scope, registry, features), chosen)
+            scope.start(create_accounts(client, clients.accounts()), "service accounts")
+            await scope.wait()
+    else:
         async with Scope() as scope:
-            start(Context(options, client, InformerFactory(client), client_of, scope, registry, features), chosen)
-            if by_account:
-                scope.start(create_accounts(client, by_account), "service accounts")
+            start(Context(options, client, informers, lambda account: client, scope, registry, features), chosen)
             await scope.wait()
 
 
@@ -84,24 +84,9 @@ def _maker(entry: controllers.Entry) -> Callable[[Context], Runnable]:
     return maker
 
 
-async def _clients(
-    stack: contextlib.AsyncExitStack, options: Options, client: Client, made: dict[str, Client]
-) -> Callable[[str], Client]:
-    """Return a function that gives each controller its service account's client, or else the process's own.
-
-    The function adds each account and its client to `made`.
-    """
-    if not options.use_service_account_credentials:
-        return lambda account: client
-    # Leave out our client certificate, because it would take precedence over the token.
+def _without_credentials(client: Client) -> Client:
+    """Return a client of the same server without our certificate, which would take precedence over a token."""
     bare = dataclasses.replace(
         client.config, cert_file="", key_file="", cert_data="", key_data="", token="", token_file=""
     )
-    shared = await stack.enter_async_context(Client(bare, USER_AGENT, field_manager="kube-controller-manager"))
-
-    def client_of(account: str) -> Client:
-        if account not in made:
-            made[account] = shared.with_tokens(ServiceAccountTokens(client, account, ClusterClock(SYSTEM_CLOCK)))
-        return made[account]
-
-    return client_of
+    return Client(bare, USER_AGENT, field_manager="kube-controller-manager")

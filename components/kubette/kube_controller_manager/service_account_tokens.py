@@ -12,7 +12,8 @@ from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
 from kubette.stdx import polling
 from kubette.stdx.backoff import Backoff
-from kubette.stdx.clock import Clock
+from kubette.stdx.clock import SYSTEM_CLOCK, Clock
+from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.mappings import get_in
 
 NAMESPACE = "kube-system"
@@ -70,6 +71,25 @@ class ServiceAccountTokens:
             name=self._account,
             subresource="token",
         )
+
+
+class AccountClients:
+    """A client for each service account. All of them share the connections of `bare`, which has no credentials."""
+
+    def __init__(self, root: Client, bare: Client) -> None:
+        self._root = root
+        self._bare = bare
+        self._clients: dict[str, Client] = {}
+
+    def of(self, account: str) -> Client:
+        if account not in self._clients:
+            tokens = ServiceAccountTokens(self._root, account, ClusterClock(SYSTEM_CLOCK))
+            self._clients[account] = self._bare.with_tokens(tokens)
+        return self._clients[account]
+
+    def accounts(self) -> list[str]:
+        """Return the accounts whose clients have been asked for."""
+        return list(self._clients)
 
 
 async def create_accounts(root: Client, accounts: Collection[str]) -> None:
