@@ -138,7 +138,7 @@ def test_a_restart_by_a_probe_and_a_fault_during_the_shutdown_are_surprises(new_
     cluster.typed("controlplane", f"mkdir -p {directory} && echo '{drop_in}' > {directory}/last.conf")
     cluster.typed("controlplane", "systemctl daemon-reload")
     cluster.remove()
-    (surprise,) = cluster.surprises(["failed its probe"])
+    (surprise,) = cluster.surprises(["kube-proxy on controlplane failed its probe"])
     assert "Task was destroyed" in surprise
 
 
