@@ -11,7 +11,6 @@ from kubette.kube_apiserver.admission.interfaces import (
     AdmissionAttributes,
     ListerPlugin,
     Operation,
-    Phase,
     Plugin,
     forbidden,
 )
@@ -40,7 +39,6 @@ class ServiceAccount(OnPodCreate):
     """Every Pod runs as a ServiceAccount that exists, and gets its token unless automounting is turned off."""
 
     name = "ServiceAccount"
-    phase = Phase.after_mutations  # Only until then do the attributes tell whether a webhook was asked.
 
     def __init__(self, lister: Lister, rng: random.Random) -> None:
         self._lister = lister
@@ -69,15 +67,12 @@ class ServiceAccount(OnPodCreate):
             spec["imagePullSecrets"] = list(account["imagePullSecrets"])
 
     async def validate(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
-        """Check ephemeral containers. Check a new pod again if a webhook or a policy may have changed it."""
-        if not attrs.subresource and not attrs.reinvocations:
-            return
+        """Check ephemeral containers. Check a new pod again, because a webhook or a policy may have changed it."""
         pod = attrs.object
         assert pod is not None
         spec = pod["spec"]
         if is_mirror(pod):
-            if not attrs.subresource:  # Validation refuses every ephemeral container of a mirror pod.
-                _check_mirror(attrs, pod)
+            _check_mirror(attrs, pod)
             return
         if not spec.get("serviceAccountName"):
             raise forbidden(attrs, f"no service account specified for pod {attrs.namespace}/{meta.name(pod)}")

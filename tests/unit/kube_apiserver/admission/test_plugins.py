@@ -489,15 +489,17 @@ async def test_an_ephemeral_container_may_use_only_the_secrets_that_its_account_
     attrs.operation = Operation.update
     attrs.subresource = "ephemeralcontainers"
     with pytest.raises(ApiError, match="ephemeral container other with envFrom"):
-        await Chain([ServiceAccount(Objects(account), random.Random())]).admit(attrs)
+        await Chain([ServiceAccount(Objects(account), random.Random())]).validate(attrs)
 
 
 async def test_a_webhook_that_has_the_last_word_cannot_name_a_missing_account() -> None:
     class Webhook(Plugin):
         async def admit(self, attrs):
-            attrs.reinvocation("webhook")
             attrs.object["spec"]["serviceAccountName"] = "missing"
 
     accounts = Objects(obj("ServiceAccount", "default", "default"))
+    chain = Chain([ServiceAccount(accounts, random.Random()), Webhook()])
+    attrs = pod_create({})
+    await chain.admit(attrs)
     with pytest.raises(ApiError, match='serviceaccount "missing" not found'):
-        await Chain([ServiceAccount(accounts, random.Random()), Webhook()]).admit(pod_create({}))
+        await chain.validate(attrs)
