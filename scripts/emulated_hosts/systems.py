@@ -11,6 +11,8 @@ from emulated_hosts.commands import run
 
 COMMON_PACKAGES = ("python3-venv", "busybox-static", "kmod", "procps", "uidmap", "ca-certificates")
 SYSTEMD_PACKAGES = ("systemd-sysv", "udev", "dbus", "dbus-user-session", "libpam-systemd")
+# The packages' install scripts run as root. They must not signal this computer's processes, or leave a daemon behind.
+APART = ("unshare", "--mount-proc", "--pid", "--fork", "--kill-child")
 
 
 @dataclass(frozen=True)
@@ -74,7 +76,7 @@ def build(system: System, cache: Path) -> Path:
     flags = ["--variant=minbase", f"--arch={system.architecture.debian}", f"--include={packages}"]
     if not system.architecture.is_foreign:
         # The kernel's package would build a large initial RAM disk. We boot with a small one of our own.
-        run(["unshare", "--mount", "debootstrap", *flags, system.suite, partial], {"INITRD": "No"})
+        run([*APART, "debootstrap", *flags, system.suite, partial], {"INITRD": "No"})
     else:
         run(["debootstrap", "--foreign", *flags, system.suite, partial])
         _unpack_packages(partial)
