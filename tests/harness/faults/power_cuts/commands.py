@@ -14,10 +14,11 @@ from harness.processes.eventually import eventually
 from kubette.cluster import status
 
 _LATER = "kubectl create configmap later"
+_IN_PLACE = Example("rollback", ("checkpoint", _LATER))
 # These commands change a cluster too, although they are no long operations, or other paths through one.
 EXAMPLES = interruptions.EXAMPLES | {
     "backup-to-cluster": Example("backup"),
-    "rollback-in-place": Example("rollback", ("checkpoint", _LATER)),
+    "rollback-in-place": _IN_PLACE,
     "checkpoint-delete": Example("checkpoint --delete old", ("checkpoint old",)),
     "swap-back": Example("swap kube-scheduler --back", ("swap kube-scheduler {program}",)),
     "clock": Example("clock +1h"),
@@ -26,8 +27,8 @@ EXAMPLES = interruptions.EXAMPLES | {
 # These need a cluster without faults, or end the fault with its machines. A cut of the host covers their disks too.
 _WITHOUT_FAULT = ("create", "import", "stop", "checkpoint", "rollback", "rollback-in-place", "lab")
 WITH_RUNNING_MACHINES = [kind for kind, each in EXAMPLES.items() if not each.is_stopped and kind not in _WITHOUT_FAULT]
-# A machine's disk is judged by booting it. The rest are logs, and what a running cluster makes anew at each start.
-_PASSING = re.compile(r"home/[^/]+/(machines|logs|programs|guard)/.*")
+# A machine's disk is judged by booting it. The rest are logs, and what holds only until the cluster stops.
+_PASSING = re.compile(r"home/[^/]+/((machines|logs|programs|guard)/.*|lock|checkpoints/[^/]+/baseline\.json)")
 
 
 class DeskOnExt4(Desk):
@@ -58,6 +59,12 @@ class PowerTrial(Trial):
     def _state(self):
         return super()._state() | {"checkpoints": sorted(path.name for path in self._subject.checkpoints.glob("[!.]*"))}
 
+    def _arrange(self):
+        super()._arrange()
+        if self._example is _IN_PLACE:  # The cluster has restarted since the checkpoint, so one rollback must boot.
+            self._desk("rollback")
+            self._desk(_LATER)
+
     def cut_machines(self):
         desk = self._desk
         self._arrange()
@@ -74,7 +81,8 @@ class PowerTrial(Trial):
         desk = self._desk
         self._arrange()
         desk.ext4.sync()
-        desk(self._example.command)
+        output = desk(self._example.command)
+        assert self._example is not _IN_PLACE or "Starting machines" not in output
         supervisors = desk.supervisors()
         processes = [*supervisors, *(child for each in supervisors for child in each.children(recursive=True))]
         files = desk.files()
