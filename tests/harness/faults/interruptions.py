@@ -297,7 +297,10 @@ class Trial:
     def _down(self, flags):
         exists = self._subject.root.exists()
         code, output = self._typed(f"down {flags}")
-        assert code == 0 if exists else "no cluster" in output
+        if exists:
+            assert code == 0
+        else:  # A full disk may have kept an earlier purge from removing the context.
+            assert "no cluster" in output or (code == 0 and "was already removed" in output)
         assert not self._subject.is_running()
 
     def _up(self):
