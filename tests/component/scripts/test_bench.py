@@ -78,9 +78,9 @@ def test_bench_backend_prints_the_costs_of_the_database_file() -> None:
 
 
 @pytest.mark.long
-def test_bench_handshakes_prints_both_kinds_of_tls() -> None:
+def test_bench_handshakes_prints_new_peers_and_known_ones() -> None:
     printed = subprocess.check_output([sys.executable, ROOT / "scripts" / "bench", "handshakes", "--quick"], text=True)
-    assert len(re.findall(r"OpenSSL: peers that [a-z ]+\| [\d,.]+ µs", printed)) == 4, printed
+    assert re.findall(r"peers that ([a-z ]+?) +\| [\d,.]+ µs", printed) == ["are new", "have met"], printed
 
 
 @pytest.mark.long
