@@ -92,11 +92,10 @@ _EMPTY: dict[str, Any] = {}
 
 
 class Schemas:
-    """All definitions of a release, compiled as they are asked for."""
+    """All definitions of a release, compiled."""
 
     def __init__(self, definitions: dict[str, Any]) -> None:
         self._compiled: dict[str, Schema] = {}
-        self._pending: dict[str, Any] = {}
         self._by_gvk: dict[GroupVersionKind, str] = {}
         for name, definition in definitions.items():
             for gvk in definition.get(_MARK + "group-version-kind") or ():

@@ -39,6 +39,32 @@ if os.fork() == 0:
 os.wait()
 """
 
+# Each child does one thing for the first time, and reports how many pages it has written to.
+FIRST_USES = """
+import collections.abc, os, resource, sys
+from kubette.component_base.crypto import tls
+from kubette.machines.supervision import warm
+from kubette.stdx import go_durations
+
+def faults():
+    return resource.getrusage(resource.RUSAGE_SELF).ru_minflt
+
+if sys.argv[1] == "empty":
+    warm._fill_caches = lambda: None
+warm.load()
+for use in (
+    lambda: isinstance("text", collections.abc.Mapping),
+    lambda: tls.client_context(verify=False).set_ciphers("ECDHE"),
+    lambda: go_durations.parse("1m30s"),
+):
+    if os.fork() == 0:
+        before = faults()
+        use()
+        print(faults() - before, flush=True)
+        os._exit(0)
+    os.wait()
+"""
+
 # The parent is PID 1, as `kubette up` may be in a container. Each of its two grandchildren is PID 1 too.
 SAME_PID = """
 import os, ssl
@@ -109,6 +135,17 @@ def test_a_child_allocates_on_few_pages_and_keeps_the_users_ca_bundle() -> None:
     assert child["pages"] < 80
     assert child["bundle"] == bundle
     assert child["parsed_cas"] == 0
+
+
+@pytest.mark.slow
+@pytest.mark.more
+def test_a_child_writes_to_fewer_pages_because_its_parent_has_filled_the_caches() -> None:
+    def pages(caches: str) -> list[int]:
+        return list(map(int, subprocess.check_output([sys.executable, "-c", FIRST_USES, caches]).split()))
+
+    shares = [filled / empty for filled, empty in zip(pages("filled"), pages("empty"), strict=True)]
+    assert len(shares) == 3
+    assert max(shares) < 0.9, shares
 
 
 @pytest.fixture

@@ -108,6 +108,12 @@ class Engine:
         return Connection(context, self._current_handle(), self.protocols, wire, *args, **kwargs)
 
 
+def load_algorithms() -> None:
+    """Make this OpenSSL and that of the `ssl` module look up their algorithms, which the first context would do."""
+    _library.SSL_CTX_free(_library.SSL_CTX_new(_library.TLS_method()))
+    ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+
+
 def _set_ciphers(handle: object, ciphers: str) -> None:
     _check(_library.SSL_CTX_set_cipher_list(handle, f"{ciphers}:{_SECURITY_LEVEL}".encode()))
 

@@ -12,7 +12,7 @@ import importlib.util
 import os
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from kubette.component_base import logs
@@ -20,7 +20,7 @@ from kubette.component_base.installation import programs
 from kubette.kernel import shared_heap
 from kubette.machines.host import quick_imports
 from kubette.machines.supervision import fresh_randomness
-from kubette.stdx import package
+from kubette.stdx import go_durations, package
 
 log = logs.logger(__name__)
 
@@ -122,9 +122,22 @@ def load() -> None:
     with quick_imports.cached_dataclasses("all", may_create=True):
         for module in (*LIBRARIES, *AT_WORK, *entry_modules):
             _import(module)
+    _fill_caches()
     fresh_randomness.after_every_fork()
     shared_heap.seal()
     gc.enable()
+
+
+def _fill_caches() -> None:
+    """Fill the caches that nearly every program needs. Each program would write to hundreds of pages to do that."""
+    from kubette.component_base.crypto import tls_engine
+
+    # The first check of a type visits every class that is derived from the base.
+    for kind in (str, bytes, int, float, bool, type(None), list, tuple, dict, set):
+        for base in (Iterable, Mapping, Sequence):
+            issubclass(kind, base)
+    tls_engine.load_algorithms()
+    go_durations.parse("1s")  # This compiles its patterns.
 
 
 def _import(module: str) -> None:
