@@ -230,6 +230,15 @@ def test_a_checkpoint_of_an_earlier_release_boots_once_and_then_works_in_place(o
         assert own.get("configmap", "settings")["data"] == {"mode": "safe"}
 
 
+def test_a_checkpoint_whose_baseline_a_power_cut_has_emptied_still_rolls_back(own):
+    own.rollback("installed")
+    storage.find(own.cluster_dir, "installed").baseline.write_bytes(b"")
+    for reason in ("the checkpoint holds only the disks", ""):
+        own.kubectl("delete", "configmap", "settings")
+        assert own.rollback("installed") == reason
+        assert own.get("configmap", "settings")["data"] == {"mode": "safe"}
+
+
 def test_checkpoints_are_named_listed_deleted_and_outlast_a_stop(own):
     own.kubectl("create", "configmap", "later")
     assert typed(own, "checkpoint")[1].endswith(f'"kubette rollback 1 --name {own.name}" returns to it.\n')
