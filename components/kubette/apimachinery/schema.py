@@ -104,8 +104,12 @@ class Schemas:
             self._compile_definition(name, definitions)
 
     @classmethod
+    @functools.cache
     def load(cls, release: str = NEWEST_LINE) -> "Schemas":
-        """Load the schemas of a release such as `v1.37`, ignoring its patch. Raises LookupError if it is unknown."""
+        """Load the schemas of a release such as `v1.37`, ignoring its patch. Raises LookupError if it is unknown.
+
+        All callers share the result, so none may change it.
+        """
         return cls(load_definitions(release))
 
     def for_gvk(self, group: str, version: str, kind: str) -> Schema | None:

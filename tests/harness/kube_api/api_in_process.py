@@ -7,7 +7,6 @@ async with api_in_process.serving(tmp_path) as api:
 
 import asyncio
 import contextlib
-import functools
 import json
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
@@ -23,13 +22,10 @@ from harness.kube_api.memory_etcd import MemoryEtcd
 from harness.processes.eventually import eventually_async
 from harness.processes.ports import free_port
 from harness.tls import pki
-from kubette.apimachinery.schema import Schemas
 from kubette.kube_apiserver import app, config
 from kubette.program_options.kube_apiserver import options as apiserver_options
 
 TOKEN = "admintoken"
-# A server never changes its schemas, and compiling them is most of its start.
-_shared_schemas = functools.cache(Schemas.load)
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,7 +116,7 @@ def _build(directory: Path, flags: Sequence[str], etcd: MemoryEtcd) -> app.App:
     options = apiserver_options.flag_set().parse(
         [*own, "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged=true", *flags]
     )
-    with patch.object(app, "Client", lambda *_, **__: etcd), patch.object(Schemas, "load", _shared_schemas):
+    with patch.object(app, "Client", lambda *_, **__: etcd):
         return app.App(config.load(options))
 
 

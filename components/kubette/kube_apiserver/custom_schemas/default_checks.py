@@ -1,7 +1,6 @@
 """Pure: checks that the defaults of a structural schema need no pruning, and satisfy the schema and its rules."""
 
 from collections.abc import Iterator
-from functools import cache
 from typing import Any
 
 from kubette.apimachinery import schema, validation
@@ -55,7 +54,6 @@ def _resource(obj: dict[str, Any], path: str) -> list[FieldError]:
     return [untyped] if untyped else list(markers.resource(obj, path))
 
 
-@cache
 def _object_meta() -> schema.Schema:
     """Load the schema of ObjectMeta. It is the same in every release, and few definitions need it."""
     return schema.Schemas.load().by_name(OBJECT_META) or schema.ANY

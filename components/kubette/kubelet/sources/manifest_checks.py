@@ -1,6 +1,5 @@
 """Pure: decodes and validates a static pod with the API server's code, as upstream's kubelet does."""
 
-import functools
 from typing import cast
 
 import orjson
@@ -13,7 +12,6 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.schema import Schema, Schemas
 
 
-@functools.cache
 def _schema(minor: int) -> Schema:
     """Load a release's schema of a Pod. A node without static pods never pays for that."""
     schema = Schemas.load(f"v1.{minor}").for_gvk("", "v1", "Pod")

@@ -2,7 +2,6 @@
 
 import dataclasses
 from collections.abc import Mapping
-from functools import cache
 from typing import Any, cast
 
 from kubette.apimachinery import k8s, schema, validation
@@ -14,7 +13,6 @@ UNIT_FOLDERS = ("/etc/systemd/system", "/usr/lib/systemd/system")
 COMPONENTS = (*CONTROL_PLANE, "kubelet", "kube-proxy")
 
 
-@cache
 def _pod_schema() -> Any:
     return schema.Schemas.load().for_gvk("", "v1", "Pod")
 
