@@ -2,7 +2,7 @@
 
 import dataclasses
 from collections.abc import Mapping
-from typing import Any, cast
+from typing import cast
 
 from kubette.apimachinery import k8s, schema, validation
 from kubette.machines.disk.outside_view import Disk
@@ -13,18 +13,16 @@ UNIT_FOLDERS = ("/etc/systemd/system", "/usr/lib/systemd/system")
 COMPONENTS = (*CONTROL_PLANE, "kubelet", "kube-proxy")
 
 
-def _pod_schema() -> Any:
-    return schema.Schemas.load().for_gvk("", "v1", "Pod")
-
-
 def read(path: str, text: str) -> Manifest:
     """Read a static pod's manifest, and note its unknown fields."""
     pod = StaticPod([path], text)
     found = Manifest(path, cast(k8s.Pod, pod.document) or None, pod.error)
     if found.error:
         return found
+    pod_schema = schema.Schemas.load().for_gvk("", "v1", "Pod")
+    assert pod_schema is not None
     try:
-        return dataclasses.replace(found, unknown=tuple(validation.unknown_fields(pod.document, _pod_schema())))
+        return dataclasses.replace(found, unknown=tuple(validation.unknown_fields(pod.document, pod_schema)))
     except validation.DecodeError as error:
         return dataclasses.replace(found, error=str(error))
 
